@@ -14,6 +14,9 @@ const (
 	downTicks = 5
 	// skewTicks are the Skew_Time, for each host that comes before this one.
 	skewTicks = 2
+	// restartTicks replace downTicks for a host whose service restarts. That takes a tenth of
+	// a second, and took eight seconds on a host whose API server had just started.
+	restartTicks = 60
 )
 
 // An Advert is what a host sends to all others every Interval.
@@ -22,6 +25,8 @@ type Advert struct {
 	Ready bool
 	// Active is set while the host has the address.
 	Active bool
+	// Restarts is set in the last advert of an active host before a restart of the service.
+	Restarts bool `json:",omitzero"`
 	// The claim of a host that is not active is the latest one that it heard of,
 	// for hosts that have just started.
 	claim
@@ -194,10 +199,14 @@ func (e *election) vacancy() vacancy {
 	return silent
 }
 
-// hears reports whether another host has sent an advert within Active_Down_Interval.
+// hears reports whether another host has sent an advert within Active_Down_Interval, or
+// is expected back from a restart.
 func (e *election) hears(host int) bool {
-	at := e.hosts[host].heard
-	return at > 0 && e.now-at < downTicks
+	h, within := e.hosts[host], downTicks
+	if h.Restarts {
+		within = restartTicks
+	}
+	return h.heard > 0 && e.now-h.heard < within
 }
 
 // before counts the hosts that take over before this one. An active host whose

@@ -86,7 +86,13 @@ func TestAddressStaysWhileServiceRestarts(t *testing.T) {
 	inSegment(t, []string{"a", "b", "c"}, func(t *testing.T, s *segment) {
 		active, others := s.started()
 		active.end(ErrRestart)
-		time.Sleep(2 * time.Second)
+		// The host is busy: the service starts late, and its API server fails the checks of the others.
+		s.change(func() { active.down = true })
+		time.Sleep(10 * time.Second)
+		s.change(func() { active.down = false })
+		if s.served() != active {
+			t.Error("the addresses have not stayed for the service")
+		}
 		active.start()
 		if s.settled() != active {
 			t.Error("the addresses have moved")
@@ -99,7 +105,7 @@ func TestAddressStaysWhileServiceRestarts(t *testing.T) {
 			t.Error("the addresses have moved to a host that was cut off")
 		}
 		active.end(ErrRestart)
-		s.within(lifetime*time.Second+maxOutage, "another host answers, as the service does not start", func() bool {
+		s.within(restartTicks*Interval+maxOutage, "another host answers, as the service does not start", func() bool {
 			return s.served() != nil && s.served() != active
 		})
 		s.settled()
@@ -123,7 +129,7 @@ func TestNAT(t *testing.T) {
 		answers := func(from, want string) {
 			t.Helper()
 			n.until(want+" answers "+from, func() bool {
-				n.must(on("a", func() error { return Linux{Own: members[0].Address}.Hold(addresses) }))
+				n.must(on("a", func() error { return Linux{Own: members[0].Address}.Hold(addresses, lifetime) }))
 				return n.ask(from, test.shared) == want
 			})
 		}

@@ -21,8 +21,8 @@ type Member struct {
 
 // Kernel changes the host's addresses.
 type Kernel interface {
-	// Hold adds the addresses, or renews them for some seconds.
-	Hold([]netip.Addr) error
+	// Hold adds the addresses, or renews them. The kernel removes them after lifetime.
+	Hold(addresses []netip.Addr, lifetime time.Duration) error
 	// Release removes the addresses. An address that no interface has is no error.
 	Release([]netip.Addr) error
 	// Announce corrects the neighbours' ARP and ND caches.
@@ -60,6 +60,9 @@ type Instance struct {
 
 const (
 	renewInterval = time.Second
+	// lifetime is for how long the kernel keeps an address that is not renewed: it
+	// outlives neither a program that hangs nor one that was killed.
+	lifetime = 3 * time.Second
 	// eagerly is how often a new active host announces the addresses every
 	// renewInterval: switches may drop packets while a link comes up. Later it
 	// does so once a minute, for devices that forget.
@@ -72,8 +75,8 @@ const (
 	farewell = 2 * time.Second
 )
 
-// ErrRestart, as the cause of the end of Run's context, leaves the addresses on the host for an Instance
-// with Resume. It has to start within three seconds; the other hosts see that an API server answers meanwhile.
+// ErrRestart is the cause of the end of Run's context that leaves the addresses on the host, for an
+// Instance with Resume. The other hosts wait 15 seconds for it to start.
 var ErrRestart = errors.New("the service restarts")
 
 // running is an Instance between start and end. One goroutine uses it.
@@ -131,11 +134,14 @@ func (i *Instance) serve(ctx context.Context, conn connection) error {
 // end gives the addresses up, or renews them for a restart.
 func (r *running) end(cause error) error {
 	if errors.Is(cause, ErrRestart) && r.active && r.ready {
-		return r.Kernel.Hold(r.Addresses)
+		last := r.advert()
+		last.Restarts = true
+		r.send(last)
+		return r.Kernel.Hold(r.Addresses, restartTicks*Interval)
 	}
 	err := r.Kernel.Release(r.Addresses)
 	r.active = false
-	r.send() // so that the others need not wait for the Active_Down_Interval
+	r.send(r.advert()) // so that the others need not wait for the Active_Down_Interval
 	return err
 }
 
@@ -201,7 +207,7 @@ func (r *running) follow(was bool, todo orders) {
 		r.note("announce the address", r.Kernel.Announce(r.Addresses))
 	}
 	if todo.advertise {
-		r.send()
+		r.send(r.advert())
 	}
 	if todo.ask {
 		go r.askAddress()
@@ -224,7 +230,7 @@ func (r *running) reason() string {
 
 // hold adds or renews the addresses, and reports whether to announce them.
 func (r *running) hold() (announce bool) {
-	err := r.Kernel.Hold(r.Addresses)
+	err := r.Kernel.Hold(r.Addresses, lifetime)
 	r.note("hold the address", err)
 	if err != nil {
 		r.unable, r.own, r.ready = time.Now(), fails, false
@@ -248,8 +254,8 @@ func (r *running) note(doing string, err error) {
 	}
 }
 
-func (r *running) send() {
-	data, err := r.Identity.sign(r.advert(), time.Now())
+func (r *running) send(a Advert) {
+	data, err := r.Identity.sign(a, time.Now())
 	r.note("sign an advert", err)
 	if err != nil {
 		return

@@ -8,16 +8,13 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ndp"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
-
-// lifetime is for how many seconds the kernel keeps an address that is not
-// renewed: it outlives neither a program that hangs nor one that was killed.
-const lifetime = 3
 
 // Linux puts addresses on the interface that has the host's own address.
 //
@@ -30,8 +27,8 @@ type Linux struct {
 	Own netip.Addr // the host's own address
 }
 
-// Hold adds the addresses, or renews them for three seconds.
-func (l Linux) Hold(addresses []netip.Addr) error {
+// Hold adds the addresses, or renews them. The kernel removes them after lifetime, in whole seconds.
+func (l Linux) Hold(addresses []netip.Addr, lifetime time.Duration) error {
 	link, own, err := l.Link()
 	if err != nil {
 		return err
@@ -43,17 +40,17 @@ func (l Linux) Hold(addresses []netip.Addr) error {
 				a, link.Attrs().Name, prefixes(own)))
 			continue
 		}
-		if err := netlink.AddrReplace(link, address(a)); err != nil {
+		if err := netlink.AddrReplace(link, address(a, lifetime)); err != nil {
 			errs = append(errs, fmt.Errorf("add %s to %s: %w", a, link.Attrs().Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func address(a netip.Addr) *netlink.Addr {
+func address(a netip.Addr, lifetime time.Duration) *netlink.Addr {
 	out := &netlink.Addr{
 		IPNet:    &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},
-		ValidLft: lifetime, PreferedLft: 0,
+		ValidLft: int(lifetime.Seconds()), PreferedLft: 0,
 	}
 	if a.Is4() {
 		out.Scope = unix.RT_SCOPE_HOST

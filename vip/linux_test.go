@@ -22,7 +22,7 @@ func TestSourceAddress(t *testing.T) {
 	n := newNetwork(t, "host", "client")
 	host, client := n.machines["host"], n.machines["client"]
 	kernel := Linux{Own: host.Own[0]}
-	n.must(netnstest.In(host.NsHandle, func() error { return kernel.Hold(shared) }))
+	n.must(netnstest.In(host.NsHandle, func() error { return kernel.Hold(shared, lifetime) }))
 	again := func() error {
 		eth0, err := netlink.LinkByName("eth0")
 		if err != nil {
@@ -63,7 +63,8 @@ func TestAddressesExpire(t *testing.T) {
 	host := n.machines["host"]
 	kernel := Linux{Own: host.Own[0]}
 	has := func(a netip.Addr) bool { return slices.Contains(n.holders(a), "host") }
-	for _, do := range []func([]netip.Addr) error{kernel.Hold, kernel.Hold, kernel.Announce, kernel.Release, kernel.Release, kernel.Hold} {
+	hold := func(addresses []netip.Addr) error { return kernel.Hold(addresses, lifetime) }
+	for _, do := range []func([]netip.Addr) error{hold, hold, kernel.Announce, kernel.Release, kernel.Release, hold} {
 		n.must(netnstest.In(host.NsHandle, func() error { return do(shared) }))
 	}
 	for _, a := range shared {
@@ -76,10 +77,10 @@ func TestAddressesExpire(t *testing.T) {
 	}
 	n.must(netnstest.In(host.NsHandle, func() error {
 		stray := []netip.Addr{netip.MustParseAddr("198.51.100.1")}
-		if err := kernel.Hold(stray); err == nil || !strings.Contains(err.Error(), "none of the interface's subnets (192.0.2.11/24, ") {
+		if err := kernel.Hold(stray, lifetime); err == nil || !strings.Contains(err.Error(), "none of the interface's subnets (192.0.2.11/24, ") {
 			t.Errorf("an address of another subnet: %v", err)
 		}
-		if err := (Linux{Own: stray[0]}).Hold(shared); err == nil || !strings.Contains(err.Error(), "no interface has this host's own address 198.51.100.1") {
+		if err := (Linux{Own: stray[0]}).Hold(shared, lifetime); err == nil || !strings.Contains(err.Error(), "no interface has this host's own address 198.51.100.1") {
 			t.Errorf("a host without its address: %v", err)
 		}
 		return nil

@@ -141,11 +141,11 @@ func (h *segmentHost) Close() error {
 	return nil
 }
 
-func (h *segmentHost) Hold(addresses []netip.Addr) error {
+func (h *segmentHost) Hold(addresses []netip.Addr, lifetime time.Duration) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, a := range addresses {
-		h.until[a] = time.Now().Add(lifetime * time.Second)
+		h.until[a] = time.Now().Add(lifetime)
 	}
 	return nil
 }
