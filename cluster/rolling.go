@@ -47,6 +47,13 @@ type Rolling struct {
 
 func (g Rolling) validate(inv inventory.Inventory) error {
 	errs := listed(inv, g.Hosts)
+	switch {
+	case len(errs) == 0:
+	case slices.Contains(g.Hosts, string(RebootIfRequired)):
+		errs = append(errs, fmt.Errorf("the value of --reboot follows an equals sign: --reboot=%s", RebootIfRequired))
+	case len(g.Command) == 0 && g.Reboot != RebootNever:
+		errs = append(errs, errors.New("words before -- are hosts: write a command after it, as in `muster rolling --reboot -- apt-get -y upgrade`"))
+	}
 	if !slices.Contains([]Reboot{RebootNever, RebootAlways, RebootIfRequired}, g.Reboot) {
 		errs = append(errs, fmt.Errorf("--reboot=%s: there are --reboot and --reboot=%s", g.Reboot, RebootIfRequired))
 	}

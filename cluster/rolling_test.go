@@ -48,6 +48,8 @@ func TestRollingPlan(t *testing.T) {
 		"go on after a failure":     {size: 3, prepare: func(s *sim) { s.maintain("cp-2") }, goal: cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"cp-2", "cp-3"}}, hosts: []string{"cp-2", "cp-3"}},
 		"not beside another one":    {size: 3, prepare: func(s *sim) { s.maintain("cp-2") }, goal: cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"cp-3"}}, err: "cp-2 is down or in maintenance"},
 		"no such host":              {size: 1, goal: cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"w-9"}}, err: "w-9 is not in the inventory"},
+		"a command without --":      {size: 1, goal: cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"true"}}, err: "words before -- are hosts"},
+		"a value without =":         {size: 1, goal: cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"if-required"}}, err: "--reboot=if-required"},
 		"nothing to do":             {size: 1, err: "there is no command"},
 		"no such value of --reboot": {size: 1, goal: cluster.Rolling{Reboot: "maybe"}, err: "--reboot=maybe"},
 	} {
