@@ -30,7 +30,7 @@
 //   - All API servers are overloaded, and each fails its checks at times. The address
 //     would move every few seconds, and break all connections each time. So a host
 //     whose API server was only slow waits longer before it gives the address up.
-//   - A planned restart of the API server, or of this service, moves the address, which
-//     resets connections with requests in them. So the host keeps the address then, and
-//     forwards new connections to another API server until its own is ready again.
+//   - A planned restart of the API server or of this service, or some seconds of overload,
+//     move the address, which resets connections with requests in them. So the host keeps the
+//     address then, and forwards new connections to another API server until its own is ready again.
 package vip

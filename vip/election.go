@@ -90,6 +90,8 @@ func (e *election) advert() Advert {
 // tick is called every Interval.
 func (e *election) tick() orders {
 	e.now++
+	// A later term than those heard at the start is that of a host which has replaced this one.
+	e.resumed = e.resumed && e.now <= downTicks
 	out := orders{advertise: true}
 	vacancy := e.vacancy()
 	if e.active || !e.ready || vacancy == taken {

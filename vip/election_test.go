@@ -35,6 +35,11 @@ func ready(is bool) func(*election) orders {
 	return func(e *election) orders { e.ready = is; return orders{} }
 }
 
+func resumes(e *election) orders {
+	e.active, e.ready, e.resumed = true, true, true
+	return orders{}
+}
+
 func TestElection(t *testing.T) {
 	none, send, took, ask := orders{}, orders{advertise: true}, orders{advertise: true, announce: true}, orders{advertise: true, ask: true}
 	backup, unready := Advert{Ready: true}, Advert{}
@@ -86,6 +91,10 @@ func TestElection(t *testing.T) {
 		"a host that has just started learns the term from others": {3, 1, []event{
 			{ready(true), none, false}, {ticks(downTicks - 1), send, false}, {hears(2, Advert{claim: claim{Term: 6}}), none, false}, {ticks(1), ask, false},
 			{answers(false), took, true}, {hears(0, active(6)), took, true},
+		}},
+		"a host that has restarted does not claim the term of its successor": {3, 0, []event{
+			{resumes, none, true}, {hears(2, Advert{claim: claim{Term: 1}}), none, true}, {ticks(downTicks), send, true},
+			{hears(2, Advert{claim: claim{Term: 2}}), none, true}, {hears(1, active(2)), none, false},
 		}},
 		"an active host that resigns is followed without delay": {3, 1, []event{
 			{ready(true), none, false}, {hears(0, active(1)), none, false}, {hears(2, backup), none, false}, {ticks(1), send, false},

@@ -16,18 +16,18 @@ type Forwarder interface {
 	Working() error
 }
 
-// forwarding is the state of a host that keeps the addresses while its API server restarts. A move
-// of the addresses would reset all connections, with the requests in them. The API server ends its
+// forwarding is the state of a host that keeps the addresses while its API server restarts or is overloaded.
+// A move of the addresses would reset all connections, with the requests in them. The API server ends its
 // connections in good order instead, and their clients then connect to another one.
 type forwarding struct {
 	to     netip.Addr // zero while nothing is forwarded
-	failed bool       // in this restart
+	failed bool       // in this pause
 }
 
 // forward chooses the API server for new connections, and sets whether the addresses lead to a ready one.
 func (r *running) forward() {
 	var to netip.Addr
-	if r.active && r.own == restarts && !r.forwarding.failed {
+	if r.active && r.own == pauses && !r.forwarding.failed {
 		to = r.substitute()
 	}
 	var err error
@@ -41,13 +41,13 @@ func (r *running) forward() {
 		err = r.Forwarder.Working()
 	}
 	r.note("forward connections", err)
-	r.forwarding.failed = r.own == restarts && (r.forwarding.failed || err != nil)
+	r.forwarding.failed = r.own == pauses && (r.forwarding.failed || err != nil)
 	r.ready = r.own == serves || to.IsValid() && err == nil
 }
 
 func (r *running) logForwarding() {
 	if to := r.forwarding.to; to.IsValid() {
-		r.Logf("new connections go to %s while the API server restarts", to)
+		r.Logf("new connections go to %s until the API server is ready again", to)
 	} else {
 		r.Logf("new connections are no longer forwarded")
 	}

@@ -82,6 +82,26 @@ func TestAddressMovesIfForwardingDoesNotHelp(t *testing.T) {
 	}
 }
 
+func TestAddressStaysInOverload(t *testing.T) {
+	inSegment(t, []string{"a", "b", "c"}, func(t *testing.T, s *segment) {
+		s.addresses = shared[:1]
+		active, others := s.started()
+		overload := func() {
+			s.change(func() { active.down, active.answersAfter = true, 5*time.Second })
+			s.within(2*pollTimeout, "new connections are forwarded", func() bool { return active.forwardsTo(others[0]) })
+		}
+		overload()
+		s.change(func() { active.down, active.answersAfter = false, 0 })
+		time.Sleep(calm)
+		if s.settled() != active || !active.forwardsTo(nil) {
+			t.Error("the host does not serve its own address again")
+		}
+		time.Sleep(settled * pollInterval)
+		overload()
+		s.within(overloadTimeout+pollTimeout, "another host answers", func() bool { return s.served() == others[0] })
+	})
+}
+
 func TestAddressStaysWhileServiceRestarts(t *testing.T) {
 	inSegment(t, []string{"a", "b", "c"}, func(t *testing.T, s *segment) {
 		active, others := s.started()

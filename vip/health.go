@@ -24,6 +24,10 @@ const (
 	pollTimeout = 10 * time.Second
 	// restartTimeout is for how long an API server that has shut down is expected back.
 	restartTimeout = 3 * time.Minute
+	// A server that fails after a check of slowAnswer or longer is overloaded rather than down,
+	// and is expected back for overloadTimeout.
+	slowAnswer      = 4 * time.Second
+	overloadTimeout = 15 * time.Second
 	// askTimeout is short, because a check of an address that no host has lasts
 	// this long and delays the takeover.
 	askTimeout = 500 * time.Millisecond
@@ -92,25 +96,33 @@ type condition int
 const (
 	fails condition = iota
 	serves
-	restarts // it has shut down in good order, and is not ready again
+	pauses // it has shut down in good order or is overloaded, and is expected back
 )
 
 // observer derives the condition of a server from its answers.
 type observer struct {
 	health
-	shutdown time.Time // when it last reported one; zero once it is ready again
+	slow     bool      // one of the bad answers since the last good one was
+	expected time.Time // until when a server that is not ready is expected back
 }
 
-func (o *observer) add(err error, now time.Time) condition {
+// add receives the result of a check that has begun at the given time.
+func (o *observer) add(err error, begun time.Time) condition {
+	now, was := time.Now(), o.ready
+	// After a slow answer, /readyz repeats its result at once for some seconds.
+	o.slow = err != nil && (o.slow || now.Sub(begun) >= slowAnswer)
 	if errors.Is(err, ErrShutsDown) {
-		o.health, o.shutdown = health{known: true}, now
+		o.health, o.expected, was = health{known: true}, now.Add(restartTimeout), false
 	}
-	switch {
-	case o.health.add(err == nil):
-		o.shutdown = time.Time{}
+	if o.health.add(err == nil) {
+		o.expected = time.Time{}
 		return serves
-	case now.Sub(o.shutdown) < restartTimeout:
-		return restarts
+	}
+	if was && o.slow {
+		o.expected = now.Add(overloadTimeout)
+	}
+	if now.Before(o.expected) {
+		return pauses
 	}
 	return fails
 }

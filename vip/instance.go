@@ -318,11 +318,12 @@ func (r *running) poll(ctx context.Context, verdicts chan<- condition) {
 	defer ticks.Stop()
 	o := observer{health: health{ready: r.Resume, known: r.Resume}}
 	for {
+		begun := time.Now()
 		asking, cancel := context.WithTimeout(ctx, pollTimeout)
 		err := r.Health.Ready(asking, r.Local)
 		cancel()
 		select {
-		case verdicts <- o.add(err, time.Now()):
+		case verdicts <- o.add(err, begun):
 		case <-ctx.Done():
 			return
 		}

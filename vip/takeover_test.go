@@ -48,8 +48,9 @@ type segmentHost struct {
 	inbox  chan datagram
 	closed chan struct{}
 
-	cut, deaf, down  bool // without a link, without adverts, without an API server
-	shutsDown, drops bool // its API server; its firewall what is forwarded
+	cut, deaf, down  bool          // without a link, without adverts, without an API server
+	answersAfter     time.Duration // its API server
+	shutsDown, drops bool          // its API server; its firewall what is forwarded
 	forwards         netip.Addr
 	until            map[netip.Addr]time.Time // when the kernel removes an address
 }
@@ -179,7 +180,12 @@ func (h *segmentHost) Ready(ctx context.Context, at netip.Addr) error {
 	}
 	reached := asked == h || asked != nil && !h.cut && !asked.cut && asked.has(at)
 	ready, shutsDown := reached && !asked.down, reached && asked.shutsDown
+	delay := h.answersAfter
 	h.mu.Unlock()
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+	}
 	switch {
 	case !reached:
 		<-ctx.Done()

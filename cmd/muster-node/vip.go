@@ -44,6 +44,9 @@ func vipCommand(ctx context.Context, args []string, _ io.Reader, out io.Writer) 
 	go func() { <-hangup; restart(vip.ErrRestart) }()
 	kernel, nat := vip.Linux{Own: own}, vip.NAT{Port: services.APIPort}
 	resume, err := kernel.Holds(config.Addresses)
+	if err == nil && !resume { // it has some of them if one was added to the configuration
+		err = kernel.Release(config.Addresses)
+	}
 	if err != nil {
 		return err
 	}
