@@ -9,8 +9,8 @@ import (
 
 // Units is the service manager of the host.
 type Units interface {
-	// State returns the state of a unit. It is zero, without an error, for a unit that
-	// systemd does not know.
+	// State returns the state of a unit. A unit that systemd does not know is neither enabled
+	// nor active, and no error.
 	State(ctx context.Context, name string) (UnitState, error)
 	// Restart reloads the unit files, enables the unit, starts or restarts it, and waits
 	// until it is ready. A running unit with ExecReload is reloaded instead.

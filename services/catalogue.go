@@ -189,7 +189,7 @@ func Kubelet() Service {
 		Unit: templates.KubeletService, Roles: nodes(),
 		Ports: append([]Port{
 			{Network: "tcp", Number: 10250, For: "kubelet", From: controlPlane()},
-			{Network: "tcp", Number: 10248, For: "health"},
+			{Network: "tcp", Number: KubeletHealthPort, For: "health"},
 			exporterPort(),
 		}, speakerPorts()...),
 		Inputs: []string{

@@ -55,6 +55,9 @@ const (
 	EtcdPeerPort   = 2380
 )
 
+// KubeletHealthPort is where the kubelet answers /healthz, on the loopback address.
+const KubeletHealthPort = 10248
+
 // Kernel is what a service leaves in the kernel when it has ended.
 type Kernel struct {
 	// Groups are control groups, below /sys/fs/cgroup, whose processes outlive the

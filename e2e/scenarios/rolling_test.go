@@ -27,6 +27,7 @@ func TestRolling(t *testing.T) {
 	}{
 		{"no request fails while all hosts reboot", u.rollingReboot},
 		{"a host that fails stops the others", u.rollingFails},
+		{"so does one that the command leaves without a kubelet", u.rollingBreaks},
 	} {
 		if !t.Run(part.name, part.run) {
 			t.FailNow()
@@ -103,4 +104,14 @@ func (u *user) rollingFails(t *testing.T) {
 	if got := u.cordoned(t); got != "" {
 		t.Errorf("cordoned: %s", got)
 	}
+}
+
+// rollingBreaks runs a command that succeeds. The Node stays Ready for longer than a turn takes.
+func (u *user) rollingBreaks(t *testing.T) {
+	t.Log(u.run(t, "muster", "not active: kubelet.service", "rolling", "--no-drain", "w-1", "w-2", "--", "systemctl", "stop", "kubelet"))
+	if got := u.on(t, "w-2", "systemctl is-active kubelet || true"); got != "active" {
+		t.Errorf("the kubelet of the next host is %s", got)
+	}
+	u.on(t, "w-1", "systemctl start kubelet")
+	u.runsAgain(t, time.Minute)
 }

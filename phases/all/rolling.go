@@ -3,6 +3,7 @@
 package all
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/services"
 )
 
 // Rolling runs a command on hosts in turn, reboots them, or both.
@@ -177,7 +179,7 @@ func without(c phases.Cluster, h inventory.Host) phases.Cluster {
 
 // serving returns the conditions for a host that works.
 func serving(c phases.Cluster, h inventory.Host) step.List {
-	var steps step.List
+	steps := step.List{step.Running{Units: services.Units(services.On(c.Inventory, h)), Timeout: rollingTimeout}}
 	if h.Has(inventory.Etcd) {
 		steps = append(steps, etcd.Healthy())
 	}
@@ -185,7 +187,11 @@ func serving(c phases.Cluster, h inventory.Host) step.List {
 		steps = append(steps, step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout})
 	}
 	if h.IsNode() {
-		steps = append(steps, step.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", ThisBoot: true, Timeout: rollingTimeout})
+		steps = append(steps,
+			// A kubelet that fails at each start is active for a moment each time.
+			step.Answers{URL: fmt.Sprintf("http://127.0.0.1:%d/healthz", services.KubeletHealthPort), Timeout: rollingTimeout},
+			step.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", ThisBoot: true, Timeout: rollingTimeout},
+		)
 	}
 	return steps
 }

@@ -63,6 +63,7 @@ var kinds = map[string]reflect.Type{
 	"retire-keys":     reflect.TypeFor[RetireKeys](),
 	"retired":         reflect.TypeFor[Retired](),
 	"rollout":         reflect.TypeFor[Rollout](),
+	"running":         reflect.TypeFor[Running](),
 	"serves":          reflect.TypeFor[Serves](),
 	"serving-from":    reflect.TypeFor[ServingFrom](),
 	"settled":         reflect.TypeFor[Settled](),

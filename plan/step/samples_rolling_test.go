@@ -41,6 +41,11 @@ func addBoot(w world) {
 
 func boot(w world) { w.Write(boots, 0o444, w.Read(boots)+"1\n") }
 
+// addLogind has logind report whether it prepares a shutdown.
+func addLogind(w world, answer string) {
+	w.Exec.Programs["busctl"] = func(context.Context, io.Reader, []string) (string, error) { return answer, nil }
+}
+
 // addMembersState installs a muster-etcd with three members, of which some do not work.
 func addMembersState(w world, down ...string) {
 	w.Write(musterEtcd, 0o755, "")
@@ -79,6 +84,23 @@ func rollingSamples() []sample {
 				"not shut off": func(w world) { w.Write(rollingMark, 0o600, "1 "+strings.TrimSpace(w.Read(boots))) },
 			},
 			silence: loop(boots),
+		},
+		{
+			kind: "running",
+			make: func(w world) step.Step {
+				addLogind(w, "b false\n")
+				w.Write("/etc/systemd/system/kubelet.service", 0o644, "")
+				return step.Running{Units: []string{"kubelet.service"}, Timeout: time.Minute}
+			},
+			fulfil: func(w world) {
+				addLogind(w, "b false\n")
+				must(w, w.Units.Restart(context.Background(), "kubelet.service"))
+			},
+			corrupt: map[string]func(world){
+				"a unit has ended":    func(w world) { w.Units.Stop("kubelet.service") },
+				"the host shuts down": func(w world) { addLogind(w, "b true\n") },
+			},
+			silence: func(w world) { w.Units.Fail = errSilent },
 		},
 		{
 			kind: "quorum-without",
