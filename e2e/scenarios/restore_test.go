@@ -5,9 +5,15 @@
 package scenarios
 
 import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +77,67 @@ func TestRestore(t *testing.T) {
 		return nil
 	})
 	u.muster(t, "status")
+}
+
+// TestRestoreOnNewMachine has nothing but the backup of a cluster, and a machine with another address.
+// The worker follows. MUSTER_TEST_DATABASE_MB is the size of the objects; the default is 10.
+func TestRestoreOnNewMachine(t *testing.T) {
+	skipUnlessAll(t)
+	megabytes, err := strconv.Atoi(cmp.Or(os.Getenv("MUSTER_TEST_DATABASE_MB"), "10"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	memory := 2048 + 6*megabytes
+	u := newUser(t, lab.Spec{Name: "e2e-new", Machines: []lab.Machine{
+		{Name: "cp-1", MemoryMiB: memory}, {Name: "cp-2", MemoryMiB: memory, Spare: true}, {Name: "w-1"},
+	}})
+	ports := regexp.MustCompile(`(?s)name: cp-1.*?(port: \d+).*name: cp-2.*?(port: \d+)`).FindStringSubmatch(u.file(t))
+	u.muster(t, "init")
+	u.muster(t, "sample")
+	u.fill(t, megabytes)
+	u.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
+	before := u.objects(t)
+	t.Log(u.muster(t, "backup", "create", "--to", u.dir))
+	if err := errors.Join(u.lab.Kill(t.Context(), "cp-1"), os.Remove(u.inventory), os.Remove(u.config)); err != nil {
+		t.Fatal(err)
+	}
+	t.Log(u.run(t, "muster", "", "restore", u.backupFile(t), "--yes")) // writes the inventory
+	u.edit(t, "10.77.0.11", "10.77.0.12")
+	u.edit(t, ports[1], ports[2])
+	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	u.allReady(t, "cp-1", "w-1")
+	if diff := difference(before, u.objects(t)); diff != "" {
+		t.Errorf("the objects have changed:\n%s", diff)
+	}
+	u.kubectl(t, "rollout", "restart", "deployment/hello")
+	u.kubectl(t, "rollout", "status", "deployment/hello", "--timeout=3m")
+	u.sampleAnswers(t, "w-1", "10.77.0.12")
+	u.runsAgain(t, time.Minute)
+}
+
+// fill creates ConfigMaps of one megabyte each, which compress as ordinary text does.
+func (u *user) fill(t *testing.T, megabytes int) {
+	t.Helper()
+	var objects bytes.Buffer
+	random := make([]byte, 500_000)
+	for i := range megabytes {
+		rand.Read(random)
+		fmt.Fprintf(&objects, `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large-%d"}, "data": {"text": "%x"}}`, i, random)
+	}
+	file := filepath.Join(t.TempDir(), "large.json")
+	if err := os.WriteFile(file, objects.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	u.kubectl(t, "create", "--validate=false", "-f", file)
+}
+
+// objects lists what no controller replaces, with the UIDs, and the content of Secrets.
+func (u *user) objects(t *testing.T) string {
+	t.Helper()
+	const kinds = "nodes,namespaces,serviceaccounts,services,deployments,roles,rolebindings,clusterroles,clusterrolebindings"
+	return u.kubectl(t, "get", "-A", kinds, "-o", `jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid}{"\n"}{end}`) + "\n" +
+		u.kubectl(t, "get", "secrets", "-o", `jsonpath={range .items[*]}{.metadata.name} {.data}{"\n"}{end}`) + "\n" +
+		strings.Join(regexp.MustCompile(`(?m)^\S+`).FindAllString(u.kubectl(t, "get", "configmaps"), -1), "\n")
 }
 
 // backupFile returns the backup that was downloaded.

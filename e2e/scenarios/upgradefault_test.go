@@ -7,6 +7,7 @@ package scenarios
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -33,8 +34,7 @@ func TestUpgradeFaults(t *testing.T) {
 	}{
 		{"a program of the new version does not start", func(t *testing.T) {
 			for _, w := range []string{"w-1", "w-2"} { // either may be the first
-				u.on(t, w, "mkdir /etc/systemd/system/kubelet.service.d; printf '[Service]\\nExecStartPre=/bin/sh -c \"! /opt/muster/bin/kubelet --version | grep -qF v"+after+"\"\\n'"+
-					" > /etc/systemd/system/kubelet.service.d/fault.conf; systemctl daemon-reload")
+				u.plantFault(t, w, "kubelet", after)
 			}
 			u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
 			var r result
@@ -52,7 +52,7 @@ func TestUpgradeFaults(t *testing.T) {
 			u.kubelets(t, map[string]string{"cp-1": after, untouched: before})
 			t.Log(r, u.muster(t, "rollback", "--yes"))
 			for _, w := range []string{"w-1", "w-2"} {
-				u.on(t, w, "rm -r /etc/systemd/system/kubelet.service.d; systemctl daemon-reload")
+				u.removeFault(t, w, "kubelet")
 			}
 			u.kubelets(t, map[string]string{"cp-1": before, "w-1": before, "w-2": before})
 		}},
@@ -85,14 +85,93 @@ func TestUpgradeFaults(t *testing.T) {
 	t.Run("an accepted version stays", func(t *testing.T) { u.accepted(t, before, after) })
 }
 
+// TestUpgradeInterrupted is TestUpgradeFaults for three control planes, whose API servers have
+// two versions meanwhile.
+func TestUpgradeInterrupted(t *testing.T) {
+	skipUnlessAll(t)
+	u := newUser(t, lab.Spec{Name: "e2e-interrupted", Machines: lab.Standard(3, 2, 0, 2048)})
+	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
+	u.build(t, before)
+	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
+	u.edit(t, "\napi:\n", "\napi:\n  vip: "+vip+"\n")
+	u.muster(t, "init")
+	u.muster(t, "sample")
+	u.hello(t)
+	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
+	if !t.Run("an API server of the new version does not start", func(t *testing.T) { u.brokenAPIServer(t, before, after) }) {
+		t.FailNow()
+	}
+	t.Run("muster is killed, and a node loses power", func(t *testing.T) {
+		const firstServer, lastScheduler = "control-plane                    done", "kubelet (announce"
+		t.Log(u.runUntil(t, firstServer, func(p *os.Process) { _ = p.Kill() }, "muster", "apply"))
+		r := u.runUntil(t, lastScheduler, func(*os.Process) { _ = u.lab.Kill(t.Context(), "w-1") }, "muster", "apply")
+		if t.Log(r); r.code == 0 {
+			t.Error("w-1 was off")
+		}
+		if err := u.lab.Start(t.Context(), "w-1"); err != nil {
+			t.Fatal(err)
+		}
+		u.awaitKubelet(t, "w-1")
+		t.Log(u.muster(t, "apply"))
+		u.runs(t, after)
+		u.applyNothing(t, "cp-1", "cp-2", "cp-3", "w-1", "w-2")
+	})
+	t.Run("back by a minor version", func(t *testing.T) {
+		u.workloads(t)
+		u.undisturbed(t, u.clients(t), "rollback", "--yes")
+		u.runs(t, before)
+	})
+}
+
+// brokenAPIServer lets an upgrade fail at the first control plane, and returns to the version before.
+func (u *user) brokenAPIServer(t *testing.T, before, after string) {
+	planes := []string{"cp-1", "cp-2", "cp-3"}
+	for _, m := range planes {
+		u.plantFault(t, m, "kube-apiserver", after)
+	}
+	var r result
+	if failed := u.whileVisited(t, func() { r = u.run(t, "muster", "", "apply") }); failed != "" {
+		t.Error(failed)
+	}
+	serving := 0
+	for _, m := range planes {
+		if u.on(t, m, "curl -sk https://127.0.0.1:6443/readyz || true") == "ok" {
+			serving++
+		}
+	}
+	if t.Log(r); r.code == 0 || serving != 2 {
+		t.Errorf("%d API servers serve, want a failure of one", serving)
+	}
+	t.Log(u.muster(t, "rollback", "--yes"))
+	for _, m := range planes {
+		u.removeFault(t, m, "kube-apiserver")
+	}
+	u.runs(t, before)
+}
+
+// plantFault keeps a program from starting while it has a version.
+func (u *user) plantFault(t *testing.T, machine, program, version string) {
+	t.Helper()
+	u.on(t, machine, fmt.Sprintf(`mkdir -p /etc/systemd/system/%[1]s.service.d
+		printf '[Service]\nExecStartPre=/bin/sh -c "! /opt/muster/bin/%[1]s --version | grep -qF v%[2]s"\n' > /etc/systemd/system/%[1]s.service.d/fault.conf
+		systemctl daemon-reload`, program, version))
+}
+
+func (u *user) removeFault(t *testing.T, machine, program string) {
+	t.Helper()
+	u.on(t, machine, "rm -r /etc/systemd/system/"+program+".service.d; systemctl daemon-reload")
+}
+
 // accepted upgrades the cluster and accepts the version. Neither a rollback nor the former version in
-// the inventory is possible then, and trying has no effect.
+// the inventory is possible then, and trying has no effect. The commands that the refusal prints return.
 func (u *user) accepted(t *testing.T, before, after string) {
 	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
 	u.muster(t, "apply")
 	u.muster(t, "apply", "--accept-upgrade")
-	if r := u.run(t, "muster", "", "rollback", "--yes"); r.code != 1 || !strings.Contains(r.stderr, "has accepted Kubernetes") {
-		t.Errorf("want a refusal: %s", r)
+	refusal := u.run(t, "muster", "", "rollback", "--yes")
+	name := regexp.MustCompile(`muster backup download (\S+)`).FindStringSubmatch(refusal.stderr)
+	if t.Log(refusal); refusal.code != 1 || name == nil {
+		t.Fatal("want a refusal that names a backup")
 	}
 	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
 	if r := u.run(t, "muster", "", "apply"); r.code != 1 || !strings.Contains(r.stderr, after) {
@@ -100,6 +179,11 @@ func (u *user) accepted(t *testing.T, before, after string) {
 	}
 	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
 	u.applyNothing(t, "cp-1", "w-1", "w-2")
+	u.muster(t, "backup", "download", name[1], "--to", u.dir)
+	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
+	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	u.kubelets(t, map[string]string{"cp-1": before, "w-1": before, "w-2": before})
+	u.runsAgain(t, time.Minute)
 }
 
 // awaitKubelet waits until a machine that has started serves as a node. Until its kubelet reports,
