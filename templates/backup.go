@@ -4,6 +4,8 @@ package templates
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -28,14 +30,27 @@ const (
 type BackupUnit struct {
 	// Directories of the host get copies of the backups.
 	Directories []string
+	// Reads are the files and directories that the configuration names. The service sees no others in /etc.
+	Reads []string
+}
+
+// clientFiles returns what a Go program reads in /etc to resolve names and to verify servers
+// (net/conf.go, crypto/x509/root_linux.go), with the targets of their links. /etc/ssl and /etc/pki have private keys, too.
+func clientFiles() []string {
+	return []string{
+		"/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf",
+		"/etc/ssl/certs", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem", "/etc/pki/tls/certs", "/etc/pki/ca-trust", "/etc/ca-certificates",
+	}
 }
 
 // Render returns the unit file.
 func (u BackupUnit) Render() ([]byte, error) {
+	reads := slices.Concat([]string{BackupConfigPath}, u.Reads, clientFiles())
+	reads = slices.DeleteFunc(reads, func(path string) bool { return !strings.HasPrefix(path, "/etc/") })
 	return render("muster-backup.service.tmpl", struct {
-		BinDir, Config string
-		Directories    []string
-	}{BinDir, BackupConfigPath, u.Directories})
+		BinDir, Config     string
+		Directories, Reads []string
+	}{BinDir, BackupConfigPath, u.Directories, reads})
 }
 
 // BackupSchedule is muster-backup.timer.

@@ -3,6 +3,7 @@
 package templates_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +33,7 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 		{"muster-proxier.service", "proxier", sockets},
 		{"kube-proxy.service", "proxier", sockets},
 		{"muster-reconciler.service", "flannel", nil},
+		{"muster-network-policies.service", "none", nil}, // it runs systemctl
 	} {
 		unit, own := test.unit, test.own
 		text := rendered(t, unit)
@@ -48,6 +50,32 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 			if !strings.Contains(hidden, "-"+path) {
 				t.Errorf("%s: %s is open to it", unit, path)
 			}
+		}
+	}
+}
+
+// The backup may read any file, and connects to servers outside. Files in /etc are replaced by
+// renames, which ends an InaccessiblePaths: there it sees only those that are named.
+func TestBackupSeesWhatItReads(t *testing.T) {
+	text := rendered(t, "muster-backup.service")
+	if got := settings(text, "TemporaryFileSystem"); !slices.Equal(got, []string{"/etc:ro"}) {
+		t.Errorf("it sees what is in /etc: %q", got)
+	}
+	bound := settings(text, "BindReadOnlyPaths")
+	for _, want := range []string{"-" + templates.BackupConfigPath, "-/etc/kubernetes/pki/ca.key", `"-/etc/s3 key"`, "-/etc/resolv.conf", "-/etc/ssl/certs"} {
+		if !slices.Contains(bound, want) {
+			t.Errorf("it lacks %s: %q", want, bound)
+		}
+	}
+	for _, secret := range []string{"/etc/shadow", "/etc/ssh/ssh_host_ed25519_key", "/etc/ssl/private/a.key", "/etc/pki/tls/private/a.key", "/etc/kubernetes/pki/super-admin.key"} {
+		if slices.ContainsFunc(bound, func(path string) bool { return strings.HasPrefix("-"+secret+"/", path+"/") }) {
+			t.Errorf("it sees %s", secret)
+		}
+	}
+	hidden := strings.Fields(strings.Join(settings(text, "InaccessiblePaths"), " "))
+	for _, path := range []string{templates.KubeletDir, templates.EtcdDataDir, "/var/lib/containerd", "/run/containerd", "/run/dbus", "/run/systemd/private"} {
+		if !slices.Contains(hidden, "-"+path) {
+			t.Errorf("%s is open to it", path)
 		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/member"
@@ -93,6 +95,10 @@ func copyAll(files []backup.Source, dir string) error {
 		info, err := os.Stat(files[i].Path)
 		if err != nil {
 			return err
+		}
+		// systemd has bound the file when the service started. A later attempt would store former keys with newer data.
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 {
+			return backoff.Permanent(fmt.Errorf("%s was replaced during this run: `muster backup create` starts another one", files[i].Name))
 		}
 		data, err := os.ReadFile(files[i].Path)
 		if err != nil {

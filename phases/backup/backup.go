@@ -110,17 +110,18 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 }
 
 func files(c phases.Cluster, h inventory.Host, begin time.Duration) (step.List, error) {
-	config, err := config(c, h).Render()
+	config := config(c, h)
+	text, err := config.Render()
 	if err != nil {
 		return nil, fmt.Errorf("backups of %s: %w", h.Name, err)
 	}
 	units, err := phases.Files(
-		phases.PathAndTemplate{Path: phases.Unit(templates.BackupService), Template: templates.BackupUnit{Directories: directories(c.Backup)}},
+		phases.PathAndTemplate{Path: phases.Unit(templates.BackupService), Template: templates.BackupUnit{Directories: directories(c.Backup), Reads: reads(config)}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.BackupTimer), Template: templates.BackupSchedule{First: begin, Every: c.Backup.Every}},
 	)
 	return append(step.List{
 		step.Directory{Path: templates.BackupDir, Mode: 0o700, Whole: true},
-		step.File{Path: templates.BackupConfigPath, Mode: 0o600, Data: string(config)},
+		step.File{Path: templates.BackupConfigPath, Mode: 0o600, Data: string(text)},
 	}, units...), err
 }
 
@@ -154,6 +155,21 @@ func directories(b inventory.Backup) []string {
 		}
 	}
 	return all
+}
+
+// reads returns the files and directories that a backup with a configuration reads.
+func reads(b backup.Config) []string {
+	all := []string{b.Etcd.Cert, b.Etcd.Key, b.Etcd.CA}
+	for _, pattern := range b.Files {
+		all = append(all, strings.TrimSuffix(pattern, "/*"))
+	}
+	for _, t := range b.Copies {
+		if t.S3 != nil {
+			all = append(all, t.S3.Credentials)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Files are patterns of what a backup has besides the database: what all control planes
