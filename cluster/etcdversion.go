@@ -142,7 +142,10 @@ func (s State) etcdUpgrade(inv inventory.Inventory) (phase.Change, error) {
 	if err == nil && !whole && len(same) == 0 {
 		err = fmt.Errorf("member %s does not serve", change.Down[0])
 	}
-	change.Backup = whole && len(older) > 0
+	if err == nil && len(same) == 0 && !s.backsUp() {
+		err = errors.New(noBackups)
+	}
+	change.Backup = whole && len(older) > 0 && s.backsUp()
 	return change, err
 }
 
@@ -168,7 +171,7 @@ func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
 	change, err := s.etcdUpgrade(c.Inventory)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("etcd %s does not become %s yet, as %v: run `muster apply` again when all members serve.", from, s.Etcd.Bundle, err)
+		return fmt.Sprintf("etcd %s does not become %s yet, as %v: run `muster apply` again when all members serve and backups are set up.", from, s.Etcd.Bundle, err)
 	case len(change.Members) == 0:
 		return ""
 	case len(older) == 0:
@@ -272,6 +275,9 @@ func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, &RefusedError{what, fmt.Sprintf("needs all members to convert their data, and %s does not serve: run `muster apply` first", change.Down[0])}
 	}
 	change.Downgrade, change.Backup = to, len(newer) > 0 && len(same) == 0 && len(change.Down) == 0
+	if change.Backup && !s.backsUp() {
+		return plan.Plan{}, &RefusedError{what, "begins with a backup, and " + noBackups + ": run `muster apply` first, which sets them up"}
+	}
 	for _, host := range change.Members {
 		if LaterMinor(s.Etcd.Installed[host], to) {
 			change.Newer = append(change.Newer, host)

@@ -87,6 +87,11 @@ func TestVersionsOfEtcd(t *testing.T) {
 	stops := func(s *sim) { s.stops("cp-2") }
 	dies := func(s *sim) { s.dies("cp-3"); delete(s.State.Etcd.Installed, "cp-3") }
 	silent := func(s *sim) { s.Members = nil }
+	noBackups := func(s *sim) {
+		for _, m := range s.Members {
+			s.changeFacts(m.Name, func(f *facts.Facts) { f.BackupRecipients = nil })
+		}
+	}
 	for name, c := range map[string]struct {
 		bundle  string
 		has     []string
@@ -110,6 +115,8 @@ func TestVersionsOfEtcd(t *testing.T) {
 		}, goal: apply, steps: "cp-1 & cp-2 & cp-3"},
 		"upgrade":                    {bundle: current, has: []string{old}, goal: up, steps: "backup; cp-1; cp-2; cp-3; complete-upgrade"},
 		"upgrade with a member down": {bundle: current, has: []string{old}, change: stops, goal: up, refused: "cp-2 does not serve"},
+		"upgrade without backups":    {bundle: current, has: []string{old}, change: noBackups, goal: up, refused: "no control plane creates backups"},
+		"backups are set up first":   {bundle: current, has: []string{old}, change: noBackups, goal: apply},
 		"upgrade continues":          {bundle: current, has: []string{current, current, old}, change: stops, goal: up, steps: "cp-2; cp-1; cp-3; complete-upgrade"},
 		"upgrade without a host":     {bundle: current, has: []string{current, old}, change: dies, goal: up, refused: "cp-3 cannot be reached"},
 		"only the data are old":      {bundle: current, has: []string{current}, change: func(s *sim) { s.Members[1].StorageVersion = "3.6.0" }, goal: up, steps: "cp-1; cp-2; cp-3; complete-upgrade"},
@@ -127,6 +134,7 @@ func TestVersionsOfEtcd(t *testing.T) {
 		"the bundle cannot be read":     {has: []string{current}, change: func(s *sim) { s.State.Etcd.NoBundle = errors.New("disk full") }, goal: apply, refused: "disk full"},
 
 		"downgrade":                    {bundle: old, has: []string{current}, goal: down, steps: "backup; " + prepare + "cp-1; " + prepare + "cp-2; " + prepare + "cp-3"},
+		"downgrade without backups":    {bundle: old, has: []string{current}, change: noBackups, goal: down, refused: "no control plane creates backups"},
 		"downgrade continues":          {bundle: old, has: []string{old, current}, goal: down, steps: "cp-1; " + prepare + "cp-2; " + prepare + "cp-3"},
 		"a failed upgrade is undone":   {bundle: old, has: []string{current, current, old}, change: stops, goal: down, steps: prepare + "cp-2; " + prepare + "cp-1; cp-3"},
 		"downgrade with a member down": {bundle: old, has: []string{current}, change: stops, goal: down, refused: "cp-2 does not serve"},

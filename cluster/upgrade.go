@@ -177,10 +177,24 @@ func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
 	if u.Older {
 		slices.Reverse(parts)
 	}
-	if !u.Silent {
-		parts[0] = "after a backup, " + parts[0]
+	return fmt.Sprintf("Kubernetes %s becomes %s: %s, %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, s.backupBefore(), strings.Join(parts, ", and then ")), findings
+}
+
+// noBackups is a reason in messages.
+const noBackups = "no control plane creates backups yet"
+
+// backsUp reports whether a control plane that can be reached creates backups.
+func (s State) backsUp() bool { return len(s.BackupRecipients()) > 0 }
+
+// backupBefore returns whether an upgrade begins with a backup, or why not.
+func (s State) backupBefore() string {
+	switch {
+	case s.silent():
+		return "without a backup, as no API server answers"
+	case !s.backsUp():
+		return "without a backup, as " + noBackups
 	}
-	return fmt.Sprintf("Kubernetes %s becomes %s: %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, strings.Join(parts, ", and then ")), findings
+	return "after a backup"
 }
 
 // nodesInTurn names the nodes of an upgrade, and what happens to their pods.
@@ -226,6 +240,11 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 	}
 	if err := s.Unreachable(c.ControlPlanes()...); err != nil {
 		return errors.Join(&RefusedError{what, "needs all control planes, as API servers may differ by one minor version only"}, err)
+	}
+	// The way back stays open: it may be the repair.
+	if !g.Older && !s.backsUp() {
+		return &RefusedError{what, fmt.Sprintf("begins with a backup, and %s: set `kubernetes: %s` and run `muster apply` first, which sets them up",
+			noBackups, s.servers(c.Inventory)[servers[0]].Version)}
 	}
 	return nil
 }

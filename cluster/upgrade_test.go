@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/phases/leave"
+	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/upgrade/apiuse"
@@ -34,6 +35,7 @@ func upgradable(version, emulated string) cluster.State {
 		if name == "cp-1" {
 			f.Serves, f.Served, f.Signs, f.Member = true, true, true, true
 			f.APIServer = facts.APIServer{Version: version, Emulated: emulated, Enabled: true}
+			f.BackupRecipients = []string{phasestest.Recipient}
 		}
 		s.Facts[name] = f
 	}
@@ -45,6 +47,14 @@ func silent(s cluster.State, installed ...string) cluster.State {
 	s.APIServers, s.Nodes = nil, nil
 	f := s.Facts["cp-1"]
 	f.Serves, f.Kubernetes = false, installed
+	s.Facts["cp-1"] = f
+	return s
+}
+
+// withoutBackups returns the state if no control plane creates backups.
+func withoutBackups(s cluster.State) cluster.State {
+	f := s.Facts["cp-1"]
+	f.BackupRecipients = nil
 	s.Facts["cp-1"] = f
 	return s
 }
@@ -114,6 +124,9 @@ func TestUpgrade(t *testing.T) {
 		},
 		"back after it was accepted": {
 			want: "1.36.8", state: upgradable("1.37.3", "1.37"), goal: cluster.Converge{Older: true}, refused: "has accepted Kubernetes 1.37",
+		},
+		"without backups": {
+			want: "1.36.8", state: withoutBackups(upgradable("1.36.3", "1.36")), refused: "no control plane creates backups yet: set `kubernetes: 1.36.3`",
 		},
 		"two minors": {want: "1.37.3", state: upgradable("1.35.4", "1.35"), refused: "set `kubernetes: 1.36.8` first"},
 		"the next minor before the last is accepted": {
@@ -215,8 +228,12 @@ func TestAnnounce(t *testing.T) {
 			to: "1.36.8", state: upgradable("1.37.3", "1.36"), goal: cluster.Converge{Older: true},
 			want: "Kubernetes 1.37.3 becomes 1.36.8: after a backup, the nodes cp-1, w-1, w-2, which are drained in turn, and then the API server of cp-1.",
 		},
-		{to: "1.36.8", state: interrupted(), goal: cluster.Converge{Older: true}, want: "Kubernetes 1.37.3 becomes 1.36.8: the API server of cp-1."},
-		{to: "1.37.3", state: interrupted(), want: "Kubernetes 1.36.8 becomes 1.37.3: the nodes cp-1, w-1, w-2, which are drained in turn."},
+		{to: "1.36.8", state: interrupted(), goal: cluster.Converge{Older: true}, want: "Kubernetes 1.37.3 becomes 1.36.8: without a backup, as no API server answers, the API server of cp-1."},
+		{
+			to: "1.36.3", state: withoutBackups(upgradable("1.36.8", "1.36")), goal: cluster.Converge{Older: true},
+			want: "Kubernetes 1.36.8 becomes 1.36.3: without a backup, as no control plane creates backups yet, the nodes cp-1, w-1, w-2, whose pods continue, and then the API server of cp-1.",
+		},
+		{to: "1.37.3", state: interrupted(), want: "Kubernetes 1.36.8 becomes 1.37.3: without a backup, as no API server answers, the nodes cp-1, w-1, w-2, which are drained in turn."},
 	} {
 		cl := planner(t)
 		cl.Inventory.Kubernetes = c.to
