@@ -14,6 +14,9 @@ func (c Cluster) Extra(program string) templates.Extra {
 	return templates.Extra{Arguments: c.Settings.ArgumentsOf(program), FeatureGates: c.Settings.FeatureGates}
 }
 
+// Changes reports whether a program of Kubernetes gets another version than it has; has is empty if it is not installed.
+func (c Cluster) Changes(has string) bool { return has != "" && has != c.Kubernetes }
+
 // Argv returns the command line of a program in the version that these steps install, also before it is used.
 func (p Programs) Argv(name string, args ...string) []string {
 	for _, s := range p.Use {

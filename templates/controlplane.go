@@ -204,10 +204,11 @@ func (u ControllerManagerUnit) Render() ([]byte, error) {
 	if err := n.str("Cluster", u.Cluster).some("PodCIDRs", len(u.PodCIDRs)).some("ServiceCIDRs", len(u.ServiceCIDRs)).err(); err != nil {
 		return nil, err
 	}
-	return renderProgram("kube-controller-manager.service.tmpl", ControllersUser, u.args())
+	return renderProgram("kube-controller-manager.service.tmpl", ControllersUser, u.Args())
 }
 
-func (u ControllerManagerUnit) args() []string {
+// Args returns all arguments of the program.
+func (u ControllerManagerUnit) Args() []string {
 	ca, signer, serving := pki.Kubernetes, cmp.Or(u.Signer, pki.Kubernetes), cmp.Or(u.ServingSigner, pki.KubeletServing)
 	heartbeat := HeartbeatOf(u.Nodes)
 	args := []string{

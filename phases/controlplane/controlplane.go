@@ -179,9 +179,7 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.AuthenticationPath, Template: templates.Authentication{Issuer: issuer(c)}},
 		phases.PathAndTemplate{Path: templates.AdmissionPath, Template: templates.Admission{Enforce: c.PodSecurity.Enforce}},
-		phases.PathAndTemplate{Path: templates.AuditPolicyPath, Template: templates.AuditPolicy{
-			Off: c.API.Audit.Path == inventory.AuditNone, Text: c.API.Audit.Text,
-		}},
+		phases.PathAndTemplate{Path: templates.AuditPolicyPath, Template: auditPolicy(c)},
 		phases.PathAndTemplate{Path: phases.Unit(templates.APIServerService), Template: apiServerUnit(c, h)},
 	)
 	if err != nil {
@@ -212,6 +210,10 @@ func apiServerUnit(c phases.Cluster, h inventory.Host) templates.APIServerUnit {
 	}
 }
 
+func auditPolicy(c phases.Cluster) templates.AuditPolicy {
+	return templates.AuditPolicy{Off: c.API.Audit.Path == inventory.AuditNone, Text: c.API.Audit.Text}
+}
+
 func issuer(c phases.Cluster) templates.Issuer {
 	o := c.API.OIDC
 	return templates.Issuer{
@@ -233,6 +235,14 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
+	unit, err := phases.File(phases.Unit(templates.ControllerManagerService), controllerManagerUnit(c, h))
+	if err != nil {
+		return nil, err
+	}
+	return append(programs.Use, kubeconfig, unit, services.ControllerManager().Step()), nil
+}
+
+func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {
 	template := templates.ControllerManagerUnit{
 		Cluster: c.Cluster(), PodCIDRs: c.Network.Pods, ServiceCIDRs: c.Network.Services, Alone: alone(c), Nodes: len(c.Hosts), Emulate: c.Emulate,
 		Signer: c.SigningCA(h.Name, pki.Kubernetes), ServingSigner: c.SigningCA(h.Name, pki.KubeletServing),
@@ -241,11 +251,7 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if c.Certificates.Validity != pki.LeafValidity { // which is the program's default
 		template.Validity = c.Certificates.Validity
 	}
-	unit, err := phases.File(phases.Unit(templates.ControllerManagerService), template)
-	if err != nil {
-		return nil, err
-	}
-	return append(programs.Use, kubeconfig, unit, services.ControllerManager().Step()), nil
+	return template
 }
 
 func scheduler(c phases.Cluster) (step.List, error) {

@@ -12,23 +12,31 @@ import (
 )
 
 // stage returns the steps that upload the programs and have the new ones check the settings of the inventory file, if
-// there are some.
+// there are some or if the version changes.
 func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.List, error) {
 	steps := slices.Clone(programs.Stage)
 	if settings := c.Extra(inventory.APIServer).Args(); len(settings) > 0 {
 		steps = append(steps, checkAPIServer(c, h, programs, append(settings, c.Emulate.Args()...)))
 	}
-	if settings := c.Extra(inventory.ControllerManager).Args(); len(settings) > 0 {
-		// It returns all faults together with this one, before it connects to an API server.
-		settings = append(settings, c.Emulate.Args()...)
+	f := c.Facts[h.Name]
+	changes := c.Changes(f.APIServer.Version)
+	if changes && f.Serves && f.Encrypts { // so the host has all files that the arguments name
+		check, err := checkAPIServerFiles(c, h, programs)
+		if err != nil {
+			return nil, err
+		}
+		steps = append(steps, check)
+	}
+	if settings := c.Extra(inventory.ControllerManager).Args(); len(settings) > 0 || changes {
+		// It returns all faults together with this one, before it reads a file or connects to an API server.
 		steps = append(steps, step.Accepted{
-			Name: inventory.ControllerManager, Settings: settings,
-			Argv: programs.Argv(inventory.ControllerManager, append(slices.Clone(settings), "--controllers=no-such-controller")...),
+			Name: inventory.ControllerManager, Settings: append(settings, c.Emulate.Args()...),
+			Argv: programs.Argv(inventory.ControllerManager, append(controllerManagerUnit(c, h).Args(), "--controllers=no-such-controller")...),
 			Ends: `"no-such-controller" is not in the list of known controllers`,
 		})
 	}
 	settings := c.Extra(inventory.Scheduler).Args()
-	if len(settings)+len(c.Settings.Scheduler) == 0 {
+	if len(settings)+len(c.Settings.Scheduler) == 0 && !changes {
 		return steps, nil
 	}
 	// It creates the profiles, but connects to no API server before it has written its configuration and ends.
@@ -56,6 +64,24 @@ func checkAPIServer(c phases.Cluster, h inventory.Host, programs phases.Programs
 	check.Argv = programs.Argv(inventory.APIServer, append(apiServerUnit(c, h).Args(), "--max-requests-inflight=-1")...)
 	check.Ends = "--max-requests-inflight can not be negative value"
 	return check
+}
+
+// checkAPIServerFiles has an API server of another version read its arguments, the new audit policy and settings for logins, and
+// the host's files for keys, encryption and authorization. After these it fails to create its audit log, before it serves or reads
+// objects (pkg/controlplane/apiserver/config.go, BuildGenericConfig). It opens its port first, so it gets another one.
+func checkAPIServerFiles(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.Accepted, error) {
+	const audit, authentication = "audit.yaml", "authentication.yaml"
+	policy, err := auditPolicy(c).Render()
+	if err != nil {
+		return step.Accepted{}, err
+	}
+	logins, err := templates.Authentication{Issuer: issuer(c)}.Render()
+	args := append(apiServerUnit(c, h).Args(), "--audit-policy-file="+step.CheckDir+"/"+audit, "--authentication-config="+step.CheckDir+"/"+authentication,
+		"--bind-address=127.0.0.1", "--secure-port=1", "--audit-log-path=/dev/null/audit.log")
+	return step.Accepted{
+		Name: "the new " + inventory.APIServer, Settings: args, Argv: programs.Argv(inventory.APIServer, args...),
+		Files: map[string]string{audit: string(policy), authentication: string(logins)}, Ends: "mkdir /dev/null: not a directory",
+	}, err
 }
 
 // nowhere is a kubeconfig without credentials.

@@ -24,10 +24,10 @@ func extra(c phases.Cluster) templates.Extra {
 }
 
 // stage returns the steps that upload the programs and have the new kubelet check the settings of the inventory file, if
-// there are some.
+// there are some or if the version changes.
 func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.List, error) {
 	config, err := configuration(c, h)
-	if err != nil || len(config.Fields)+len(extra(c).Arguments) == 0 {
+	if err != nil || len(config.Fields)+len(extra(c).Arguments) == 0 && !c.Changes(c.Facts[h.Name].Kubelet) {
 		return programs.Stage, err
 	}
 	text, err := config.Render()
