@@ -12,6 +12,8 @@
 package backup
 
 import (
+	"cmp"
+	"fmt"
 	"io/fs"
 	"time"
 )
@@ -51,6 +53,15 @@ type Manifest struct {
 	Restorable bool   `json:"restorable"`
 	Problem    string `json:"problem,omitempty"`
 	Files      []File `json:"files"`
+}
+
+// dataMinor returns the minor version of Kubernetes that has written the data, such as 36, or 0 if it is not known.
+func (m Manifest) dataMinor() int {
+	var minor int
+	if _, err := fmt.Sscanf(cmp.Or(m.Emulated, m.Kubernetes), "1.%d", &minor); err != nil {
+		return 0
+	}
+	return minor
 }
 
 // File is one file of a backup.

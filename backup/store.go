@@ -111,15 +111,19 @@ func readEntry(ctx context.Context, s Store, file string) (Entry, error) {
 	return e, nil
 }
 
-// Retained returns the backups that are kept: the newest, and the newest that can be
-// restored if that is older.
+// Retained returns the backups that are kept: the newest, the newest that can be restored if that
+// is older, and the newest such one with the data of an earlier minor version of Kubernetes, which
+// is the only way back from an upgrade that was accepted.
 func Retained(entries []Entry, keep int) []Entry {
 	entries = slices.Clone(entries)
 	newestFirst(entries)
 	kept := slices.Clone(entries[:min(keep, len(entries))])
 	restorable := func(e Entry) bool { return e.Restorable }
-	if i := slices.IndexFunc(entries, restorable); i >= len(kept) {
-		kept = append(kept, entries[i])
+	beforeUpgrade := func(e Entry) bool { return e.Restorable && e.dataMinor() > 0 && e.dataMinor() < entries[0].dataMinor() }
+	for _, i := range slices.Compact([]int{slices.IndexFunc(entries, restorable), slices.IndexFunc(entries, beforeUpgrade)}) {
+		if i >= keep {
+			kept = append(kept, entries[i])
+		}
 	}
 	return kept
 }

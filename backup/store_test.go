@@ -195,3 +195,24 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupBeforeAnUpgradeIsRetained(t *testing.T) {
+	var entries []backup.Entry
+	for hour, m := range []backup.Manifest{
+		{Kubernetes: "1.35.4", Restorable: true}, {Kubernetes: "1.36.8", Restorable: true},
+		{Kubernetes: "1.37.3", Emulated: "1.36", Restorable: true}, {Kubernetes: "1.37.3", Emulated: "1.36"},
+		{Kubernetes: "1.37.3", Restorable: true}, {Kubernetes: "1.37.4", Restorable: true},
+	} {
+		m.Created, m.Revision = created.Add(time.Duration(hour)*time.Hour), int64(hour)
+		entries = append(entries, backup.Entry{Manifest: m})
+	}
+	for keep, want := range map[int][]int64{1: {5, 2}, 4: {5, 4, 3, 2}} {
+		var got []int64
+		for _, e := range backup.Retained(entries, keep) {
+			got = append(got, e.Revision)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("keep %d: those of the hours %v, want %v", keep, got, want)
+		}
+	}
+}

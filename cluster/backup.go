@@ -63,6 +63,17 @@ func (c *Cluster) Backups(ctx context.Context) ([]Backup, error) {
 	return listBackups(ctx, c.Pool, c.ControlPlanes())
 }
 
+// NewestFor returns the first of some backups, which have the order of Backups, that can be restored
+// with the version of Kubernetes in an inventory.
+func NewestFor(inv inventory.Inventory, all []Backup) (Backup, bool) {
+	for _, b := range all {
+		if b.Restorable && b.Kubernetes != "" && (Restore{Manifest: b.Manifest}).readable(inv) == nil {
+			return b, true
+		}
+	}
+	return Backup{}, false
+}
+
 func listBackups(ctx context.Context, r Runner, hosts []string) ([]Backup, error) {
 	found, err := allSnapshots(ctx, r, hosts)
 	var all []Backup

@@ -304,12 +304,19 @@ func (s State) continues(inv inventory.Inventory) error {
 		inv.Kubernetes, latest(current))}
 }
 
+// Accepted returns an error if the API servers have accepted a later minor version than that of the inventory.
+func (s State) Accepted(inv inventory.Inventory) error {
+	if written := s.written(inv); later(written, minorOf(inv.Kubernetes)) {
+		return &RefusedError{"the cluster", fmt.Sprintf("has accepted Kubernetes %s, and only a restore returns it to %s", written, inv.Kubernetes)}
+	}
+	return nil
+}
+
 // older returns an error if the cluster cannot return to the version of the inventory: an API
 // server cannot read what one with the APIs of a later version has written.
 func (s State) older(inv inventory.Inventory) error {
-	if written := s.written(inv); later(written, minorOf(inv.Kubernetes)) {
-		return &RefusedError{"the cluster", fmt.Sprintf("has accepted Kubernetes %s and cannot return to %s: "+
-			"`muster restore` can, with a backup from before the upgrade", written, inv.Kubernetes)}
+	if err := s.Accepted(inv); err != nil {
+		return err
 	}
 	var current []string
 	for _, v := range s.servers(inv) {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +27,7 @@ func newRollbackCommand(s streams) *cobra.Command {
 		Long: "Returns all hosts to the version of Kubernetes before the last upgrade, in the reverse order: nodes, controllers, API servers. " +
 			"It also continues after an upgrade that has stopped in the middle.\n\n" +
 			"Workers that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
-			"A minor version can be undone until `muster apply --accept-upgrade`; after that `muster restore` can return to a backup from before the upgrade.\n\n" +
+			"A minor version can be undone until `muster apply --accept-upgrade`; after that it names the last backup from before, and the commands that restore it.\n\n" +
 			"etcd keeps its minor version. With --etcd, its members return to that of a former bundle, with their data, and Kubernetes stays as it is.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,6 +46,9 @@ func newRollbackCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			c.LeaveOut = cluster.Absent
+			if err := c.canReturn(cmd.Context()); err != nil {
+				return untouched(err)
+			}
 			wanted := c.wanted
 			goal.Ignore = flags.ignore
 			if err := c.confirm(cmd.Context(), flags.yes, fmt.Sprintf("Cluster %s returns to Kubernetes %s.", c.Inventory.Cluster, to)); err != nil {
@@ -64,6 +69,39 @@ func newRollbackCommand(s streams) *cobra.Command {
 	cmd.Flags().StringVar(&etcd, "etcd", "", "return etcd instead, to the version in this former `bundle`")
 	cmd.MarkFlagsMutuallyExclusive("to", "etcd")
 	return cmd
+}
+
+// canReturn returns an error with the way by a restore if the cluster has accepted a later version than the session's.
+func (s *session) canReturn(ctx context.Context) error {
+	have, err := s.observe(ctx, s.ControlPlanes()...)
+	if err != nil {
+		return err
+	}
+	refused := have.Accepted(s.Inventory)
+	if refused == nil {
+		return nil
+	}
+	defer s.logPending()()
+	all, unlisted := s.Backups(ctx)
+	return errors.Join(fmt.Errorf("%w.\n%s", refused, wayBack(s.Inventory, s.file, all, time.Now())), unlisted)
+}
+
+// wayBack returns the commands that restore the newest of some backups that the inventory's version can read.
+func wayBack(inv inventory.Inventory, file string, all []cluster.Backup, now time.Time) string {
+	flag := ""
+	if file != usualInventory() {
+		flag = " -f " + quoted(file)
+	}
+	text := func(line string) string { return strings.Join(fold(line, width), "\n") + "\n" } // only commands are indented
+	set := fmt.Sprintf("  set `kubernetes: %s` in %s\n", inv.Kubernetes, file)
+	b, found := cluster.NewestFor(inv, all)
+	if !found {
+		return text(fmt.Sprintf("No control plane has listed a backup that %s can read. If you have downloaded one before the upgrade was accepted, or a place of `backup.copies` has one:", inv.Kubernetes)) +
+			set + "  muster restore" + flag + " FILE"
+	}
+	return text(fmt.Sprintf("The last backup that %s can read is on %s, of %s, %s ago. What was written since then is lost; the restore asks before it begins:",
+		inv.Kubernetes, b.On, b.Created.Local().Format("2006-01-02 15:04"), ago(now.Sub(b.Created)))) +
+		"  muster backup download" + flag + " " + b.Backup.Name + "\n" + set + "  muster restore" + flag + " " + b.Backup.Name
 }
 
 // downgradeEtcd returns the members to the muster-etcd of a former bundle. muster-node is that of the
