@@ -45,7 +45,7 @@ down: $(BIN)/muster ## remove the machines of make up
 test unit race: PACKAGES_FOR = unit
 
 .PHONY: test
-test: tools unit e2e ## everything: unit, real kernel, virtual machines
+test: tools unit e2e ## unit tests, real kernel, the short scenarios on virtual machines; CONTRIBUTING.md lists the rest
 
 .PHONY: unit
 unit: tools oracle ## tests that need no machine
@@ -82,10 +82,11 @@ race: export CGO_ENABLED = 1
 race: tools ## the same with the race detector
 	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/...
 
+# The limit is for all scenarios together, and each of the long ones takes half an hour or more.
 .PHONY: e2e
-e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines
+e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 adds the long scenarios: many hours
 	$(BIN)/muster bundle build
-	$(GOTEST) --packages ./e2e/... -- -tags vm -p 1 -count 1 -timeout 80m
+	$(GOTEST) --packages ./e2e/... -- -tags vm -p 1 -count 1 -timeout $(if $(MUSTER_E2E_ALL),24h,80m)
 
 # 40 Services that come, go and change take every kind of operation several
 # times; with the 300 of `make test` it would be hours.
