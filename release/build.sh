@@ -29,8 +29,8 @@ sign() { # NAMESPACE FILE writes FILE.sig
 
 mkdir -p "$dist"
 rm -f "$dist"/muster-* "$dist"/SHA256SUMS*
-bundle=$(mktemp -d "$dist/.bundle-XXXXXX")
-trap 'rm -rf "$bundle"' EXIT
+work=$(mktemp -d "$dist/.bundles-XXXXXX")
+trap 'rm -rf "$work"' EXIT
 
 # The environment and the flags are those with which bundle/build builds the other programs:
 # the result depends on the sources and on the version of Go only.
@@ -44,10 +44,16 @@ for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
 done
 
 muster=${programs[0]}
-"$muster" bundle build --arch "${ARCHITECTURES:-amd64}" --addons all --out "$bundle"
-sign muster-bundle "$bundle/index.json"
-"$muster" bundle pack --bundle "$bundle" --to "$dist"
-"$muster" bundle sbom --bundle "$bundle" "${programs[@]}" >"$dist/muster-sbom.cdx.json"
+# With an empty cache, it lists only the versions that muster builds.
+supported=$(XDG_CACHE_HOME=$work "$muster" bundle versions | awk 'NR > 1 { print $1 }')
+for kubernetes in $supported; do
+  bundle=$work/$kubernetes
+  "$muster" bundle build --kubernetes "$kubernetes" --arch "${ARCHITECTURES:-amd64}" --addons all --out "$bundle"
+  sign muster-bundle "$bundle/index.json"
+  "$muster" bundle pack --bundle "$bundle" --to "$dist"
+  "$muster" bundle sbom --bundle "$bundle" "${programs[@]}" >"$dist/muster-sbom-$kubernetes.cdx.json"
+  rm -rf "$bundle"
+done
 cp CHANGELOG.md LICENSE "$dist"
 
 cd "$dist"

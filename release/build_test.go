@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package release_test
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// fakeGo is a Go command that builds a muster whose bundles have only their version.
+const fakeGo = `#!/bin/bash
+out=${*: -2:1}
+cat >"$out" <<'END'
+#!/bin/bash
+case $2 in
+versions) printf 'KUBERNETES BUNDLE DIRECTORY\n1.37.3 not built a\n1.36.8 not built b\n' ;;
+build) mkdir -p "${*: -1}" && echo "$4" >"${*: -1}/index.json" ;;
+pack) cp "$4/index.json" "$6/muster-bundle-$(cat "$4/index.json")-amd64.zip" ;;
+sbom) cat "$4/index.json" ;;
+esac
+END
+chmod +x "$out"
+`
+
+func TestReleaseHasEachSupportedVersion(t *testing.T) {
+	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
+		t.Skip("a release is built on Linux with amd64")
+	}
+	dist, program := t.TempDir(), filepath.Join(t.TempDir(), "go")
+	if err := os.WriteFile(program, []byte(fakeGo), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GO", program)
+	t.Setenv("RELEASE_KEY", filepath.Join(t.TempDir(), "none"))
+	run(t, ".", "./build.sh", dist)
+	sums, err := os.ReadFile(filepath.Join(dist, "SHA256SUMS"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range []string{"1.37.3", "1.36.8"} {
+		for _, name := range []string{"muster-bundle-" + v + "-amd64.zip", "muster-sbom-" + v + ".cdx.json"} {
+			if text, err := os.ReadFile(filepath.Join(dist, name)); string(text) != v+"\n" || !strings.Contains(string(sums), name) {
+				t.Errorf("%s has %q, %v; checksums:\n%s", name, text, err, sums)
+			}
+		}
+	}
+}
