@@ -20,7 +20,7 @@ func newFleetCheckCommand(s streams) *cobra.Command {
 	var flags fleetFlags
 	var ignore []string
 	cmd := &cobra.Command{
-		Use: "check [PATH...]", Short: "Check the inventories, and that the hosts can carry their clusters",
+		Use: "check [PATH...]", Short: "Check the inventories, and that their hosts are fit",
 		Long: "Reports all faults of the inventories, and clusters that share a name or a machine. The hosts of all others are checked as `muster check` does it.\n\n" +
 			"The exit code is 2 if a host is not fit, and 3 if an inventory has faults.",
 		RunE: func(cmd *cobra.Command, paths []string) error {

@@ -42,9 +42,13 @@ func newVulnerabilitiesCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&database, "db", "", "URL of the vulnerability database, or a directory with a copy (default $GOVULNDB or the public one)")
+	addDatabase(cmd, &database)
 	addOutput(cmd, &output)
 	return cmd
+}
+
+func addDatabase(cmd *cobra.Command, database *string) {
+	cmd.Flags().StringVar(database, "db", "", "URL of the vulnerability database, or a directory with a copy (default $GOVULNDB or the public one)")
 }
 
 // vulnerable returns an error if there are vulnerabilities, or hosts whose programs are not
