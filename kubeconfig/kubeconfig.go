@@ -65,6 +65,16 @@ func Existing(path, name string, ca []byte) (cert, key []byte, err error) {
 	return decode(user, "client-certificate-data"), decode(user, "client-key-data"), nil
 }
 
+// Trusted returns the CAs, PEM, of the cluster with this name; nil without an error if the file has
+// no such cluster, or not its CAs.
+func Trusted(path, name string) ([]byte, error) {
+	f, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	return decode(find(value(f.root, "clusters"), name, "cluster"), "certificate-authority-data"), nil
+}
+
 // Merge adds or updates the entry and reports whether the file changed. The entry
 // becomes the current context if there is none, or if use is set. The file is
 // replaced atomically, with mode 0600. If the name belongs to another cluster,

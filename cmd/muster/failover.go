@@ -58,13 +58,18 @@ func newFailoverCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVar(&flags.force, "force", false, "continue although the first site answers, as for a drill")
+	cmd.Flags().BoolVar(&flags.force, "force", false, "continue although the first site answers, as for a drill; backups are not copied")
 	return cmd
 }
 
 func (s *session) failover(ctx context.Context, flags failoverFlags) error {
 	if err := errors.Join(s.Validate(cluster.Standby{}), known(flags.ignore)); err != nil {
 		return untouched(err)
+	}
+	if flags.force && len(s.Inventory.Backup.Copies) > 0 {
+		// Its backups would be the newest ones among those of the cluster that serves.
+		s.Inventory.Backup.Copies = nil
+		fmt.Fprintf(s.err, "with --force, backups are not copied to backup.copies; if this is no drill, `muster apply -f %s` starts that afterwards\n", s.file) //nolint:errcheck // a note
 	}
 	s.LeaveOut = cluster.Absent
 	have, err := s.observe(ctx)
@@ -85,7 +90,7 @@ func (s *session) failover(ctx context.Context, flags failoverFlags) error {
 		return untouched(err)
 	}
 	defer a.Close()
-	former, _, err := backupInventory(s.streams, a, s.file)
+	former, err := backupInventory(a)
 	if err != nil {
 		return untouched(err)
 	}
@@ -169,8 +174,7 @@ func (s *session) firstInventory(ctx context.Context, flags failoverFlags) (inve
 		return first, errors.Join(lost, err)
 	}
 	defer a.Close()
-	first, _, err = backupInventory(s.streams, a, s.file)
-	return first, err
+	return backupInventory(a)
 }
 
 // openCopy reads the newest backup of the second site, and verifies it.
@@ -196,7 +200,7 @@ func (s *session) openCopy(ctx context.Context, hosts []cluster.Copies, flags fa
 		err = failed
 	}
 	if err == nil {
-		err = checkAuthor(a, flags.kube)
+		err = checkAuthor(s.streams, a, s.Inventory.Cluster, flags.kube)
 	}
 	if err != nil {
 		if a != nil {

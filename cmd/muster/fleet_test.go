@@ -34,6 +34,7 @@ import (
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/templates"
 )
 
 // fakeNode is a muster-node that remembers which steps were done and does
@@ -320,6 +321,9 @@ func (n *fakeNode) apply(ctx context.Context, r protocol.Request, w *protocol.Wr
 			e.State, e.Cause, e.Evidence = step.Failed, "it does not work", []string{"etcd.service: enabled=true active=false sub=failed"}
 		default:
 			n.done[s.String()] = true
+			if f, is := s.(step.File); is && f.Path == templates.BackupConfigPath {
+				n.saved.config = f.Data
+			}
 		}
 		if err := w.Event(e); err != nil {
 			return err
@@ -408,6 +412,8 @@ func fakeNodeCmd(ts *testscript.TestScript, _ bool, args []string) {
 		n.hangs, n.hung = args[2], make(chan struct{})
 	case "sticks":
 		n.hangs, n.hung, n.released = args[2], make(chan struct{}), make(chan struct{})
+	case "backup-config": // prints it
+		fmt.Fprint(ts.Stdout(), n.saved.config)
 	case "forgets":
 		delete(n.done, args[2])
 	case "mends":

@@ -3,9 +3,7 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,14 +21,11 @@ import (
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubeconfig"
 	"github.com/muster-project/muster/phases"
-	backups "github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/templates"
 )
 
 func newRestoreCommand(s streams) *cobra.Command {
@@ -53,14 +48,10 @@ func newRestoreCommand(s streams) *cobra.Command {
 				return untouched(err)
 			}
 			defer archive.Close()
-			if err := checkAuthor(archive, kube); err != nil {
-				return untouched(err)
-			}
-			former, wrote, err := backupInventory(s, archive, flags.file)
-			if err != nil {
-				return untouched(err)
-			}
-			if wrote {
+			if _, err := os.Lstat(flags.file); errors.Is(err, fs.ErrNotExist) {
+				if err := extractInventory(s, archive, flags.file, kube); err != nil {
+					return untouched(err)
+				}
 				return nil
 			}
 			if problem := archive.Manifest.Problem; !archive.Manifest.Restorable && !untested {
@@ -71,6 +62,13 @@ func newRestoreCommand(s streams) *cobra.Command {
 				return err
 			}
 			defer c.close()
+			if err := checkAuthor(s, archive, c.Inventory.Cluster, kube); err != nil {
+				return untouched(err)
+			}
+			former, err := backupInventory(archive)
+			if err != nil {
+				return untouched(err)
+			}
 			before, err := c.restore(cmd.Context(), archive, former.Network, flags, restoreQuestion)
 			if err != nil {
 				return err
@@ -183,21 +181,41 @@ func backupIdentities(ctx context.Context, keys []string) ([]age.Identity, error
 	return all, nil
 }
 
-// checkAuthor refuses a backup of another cluster than the one that the kubeconfig has
-// under its name. Everyone who knows the public key can write a backup, but not with the
-// private key of that CA.
-func checkAuthor(a *backup.Archive, kube kubeconfigFlags) error {
-	ca, err := readBackup(a, phases.PKI(pki.Kubernetes.CertFile()))
+// checkAuthor refuses a backup that is not of the named cluster, or lacks the private key of a CA
+// that the kubeconfig has for it: everyone who knows the public key can write a backup, with any
+// certificate, but not with that key. It prints a warning if the kubeconfig has no such cluster.
+func checkAuthor(s streams, a *backup.Archive, name string, kube kubeconfigFlags) error {
+	if a.Manifest.Cluster != name {
+		return fmt.Errorf("the backup is of cluster %s, and the inventory of %s", a.Manifest.Cluster, name)
+	}
+	own, err := readBackup(a, phases.PKI(pki.Kubernetes.CertFile()))
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(a.CheckAuthor(phases.PKI(pki.Kubernetes.KeyFile()), ca), kube.defaults(a.Manifest.Cluster)); err != nil {
+	if err := errors.Join(a.CheckAuthor(phases.PKI(pki.Kubernetes.KeyFile()), own), kube.defaults(name)); err != nil {
 		return err
 	}
-	if _, _, err := kubeconfig.Existing(kube.path, kube.context, ca); err != nil {
+	// The entry is replaced after the restore, which must not fail then.
+	if _, _, err := kubeconfig.Existing(kube.path, kube.context, own); err != nil {
 		return fmt.Errorf("the backup is of another cluster than the one in your kubeconfig, or forged: %w", err)
 	}
-	return nil
+	trusted, err := kubeconfig.Trusted(kube.path, kube.context)
+	if err != nil {
+		return err
+	}
+	if len(trusted) == 0 {
+		_, err := fmt.Fprintf(s.err, "warning: the author of the backup is not verified, as %s has no cluster %s. Whoever knows the public key can write a backup: "+
+			"use it only if no one else could write where it was kept, or name a kubeconfig of the cluster with --kubeconfig and --context\n", kube.path, kube.context)
+		return err
+	}
+	// While the CA is replaced, a backup has the keys of both, and a kubeconfig may trust either.
+	for _, ca := range []pki.CA{pki.Kubernetes, pki.Kubernetes.Of(pki.Former), pki.Kubernetes.Of(pki.New)} {
+		if a.CheckAuthor(phases.PKI(ca.KeyFile()), trusted) == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("the backup is forged: it has a CA certificate of cluster %s in %s, but not its private key; use another backup, and find out who could write this one",
+		kube.context, kube.path)
 }
 
 // encryptionKeys returns the names of the keys for Secrets.
@@ -223,54 +241,6 @@ func readBackup(a *backup.Archive, name string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s of the backup: %w", name, err)
 	}
 	return text, nil
-}
-
-// backupInventory returns the inventory of the backup. It writes it to path unless there is
-// a file: its hosts may still run, and the new machines have other addresses.
-func backupInventory(s streams, a *backup.Archive, path string) (inv inventory.Inventory, wrote bool, err error) {
-	text, err := readBackup(a, templates.InventoryPath)
-	if err != nil {
-		return inv, false, err
-	}
-	inv, err = inventory.Parse(bytes.NewReader(text))
-	if err != nil {
-		return inv, false, fmt.Errorf("the inventory of the backup: %w", err)
-	}
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return inv, false, err
-	}
-	referred, err := readBackup(a, templates.InventoryFilesPath)
-	if err != nil {
-		return inv, false, err
-	}
-	var files backups.InventoryFiles
-	if err := json.Unmarshal(referred, &files); err != nil {
-		return inv, false, fmt.Errorf("the files of the backup's inventory: %w", err)
-	}
-	type file struct{ name, text string }
-	all := []file{{inv.API.Audit.Path, files.Audit}, {inv.API.OIDC.CA.Path, files.OIDCCA}}
-	for i, text := range files.Manifests[:min(len(files.Manifests), len(inv.Network.Manifests))] {
-		all = append(all, file{inv.Network.Manifests[i].Path, text})
-	}
-	for _, s := range inv.Registries.Servers {
-		all = append(all, file{s.CA.Path, files.RegistryCAs[s.Name]})
-	}
-	for _, f := range append(all, file{filepath.Base(path), string(text)}) {
-		if f.text == "" {
-			continue
-		}
-		if !filepath.IsAbs(f.name) {
-			f.name = filepath.Join(filepath.Dir(path), f.name)
-		}
-		if _, err := os.Lstat(f.name); !errors.Is(err, fs.ErrNotExist) {
-			continue // the operator's own
-		}
-		if err := atomicfile.Write(f.name, 0o644, []byte(f.text)); err != nil {
-			return inv, false, fmt.Errorf("write the inventory of the backup: %w", err)
-		}
-	}
-	_, err = fmt.Fprintf(s.out, "wrote %s, the inventory of the backup: change what the new machines have, such as addresses, then run the same command again\n", path)
-	return inv, true, err
 }
 
 // restoreQuestion says what is lost.

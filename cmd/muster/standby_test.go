@@ -72,6 +72,8 @@ type savedBackups struct {
 	next []byte // what the next run saves; without it that fails
 	all  []backup.Entry
 	last *backup.Run
+	// config is the file that the latest apply has written.
+	config string
 }
 
 // backups creates backups, lists them, and prints the newest one.

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/inventory"
+	backups "github.com/muster-project/muster/phases/backup"
+	"github.com/muster-project/muster/templates"
+)
+
+// backupInventory returns the inventory of the backup.
+func backupInventory(a *backup.Archive) (inventory.Inventory, error) {
+	text, err := readBackup(a, templates.InventoryPath)
+	if err != nil {
+		return inventory.Inventory{}, err
+	}
+	inv, err := inventory.Parse(bytes.NewReader(text))
+	if err != nil {
+		return inv, fmt.Errorf("the inventory of the backup: %w", err)
+	}
+	return inv, nil
+}
+
+// extractInventory writes the inventory of the backup to path, with the files that it refers to.
+// It is not used at once: its hosts may still run, and the new machines have other addresses.
+func extractInventory(s streams, a *backup.Archive, path string, kube kubeconfigFlags) error {
+	inv, err := backupInventory(a)
+	if err != nil {
+		return err
+	}
+	if err := checkAuthor(s, a, inv.Cluster, kube); err != nil {
+		return err
+	}
+	text, err := readBackup(a, templates.InventoryPath)
+	if err != nil {
+		return err
+	}
+	files, err := referredFiles(a, inv)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := extractReferred(s.out, f, path); err != nil {
+			return fmt.Errorf("write %s of the backup's inventory: %w", f.Path, err)
+		}
+	}
+	if err := atomicfile.Write(path, 0o644, text); err != nil { // last: without it, the same command continues
+		return fmt.Errorf("write the inventory of the backup: %w", err)
+	}
+	next := fmt.Sprintf("wrote %s, the inventory of the backup: change what the new machines have, such as addresses, then run the same command again\n", path)
+	if uses := localUses(inv); len(uses) > 0 {
+		next += "read it first, as it uses the following of this computer:\n  " + strings.Join(uses, "\n  ") + "\n"
+	}
+	if len(inv.Backup.Copies) > 0 {
+		next += "for a drill, remove backup.copies from it: the backups of the drill would be the newest ones there\n"
+	}
+	_, err = io.WriteString(s.out, next)
+	return err
+}
+
+// referredFiles returns the files that the inventory of the backup refers to, with their content.
+func referredFiles(a *backup.Archive, inv inventory.Inventory) ([]inventory.TextFile, error) {
+	referred, err := readBackup(a, templates.InventoryFilesPath)
+	if err != nil {
+		return nil, err
+	}
+	var files backups.InventoryFiles
+	if err := json.Unmarshal(referred, &files); err != nil {
+		return nil, fmt.Errorf("the files of the backup's inventory: %w", err)
+	}
+	all := []inventory.TextFile{{Path: inv.API.Audit.Path, Text: files.Audit}, {Path: inv.API.OIDC.CA.Path, Text: files.OIDCCA}}
+	for i, text := range files.Manifests[:min(len(files.Manifests), len(inv.Network.Manifests))] {
+		all = append(all, inventory.TextFile{Path: inv.Network.Manifests[i].Path, Text: text})
+	}
+	for _, s := range inv.Registries.Servers {
+		all = append(all, inventory.TextFile{Path: s.CA.Path, Text: files.RegistryCAs[s.Name]})
+	}
+	return slices.DeleteFunc(all, func(f inventory.TextFile) bool { return f.Path == "" || f.Text == "" }), nil
+}
+
+// extractReferred writes a file of the inventory at path, and prints where. If it cannot have its own
+// name, it is written beside the inventory, with a name that depends only on its content.
+func extractReferred(out io.Writer, f inventory.TextFile, path string) error {
+	dir := filepath.Dir(path)
+	created, refused := createBelow(dir, f, filepath.Base(path))
+	if refused == nil {
+		if created {
+			fmt.Fprintf(out, "wrote %s\n", filepath.Join(dir, f.Path))
+		}
+		return nil
+	}
+	name := fmt.Sprintf("restored-%.6x", sha256.Sum256([]byte(f.Text)))
+	if err := atomicfile.Write(filepath.Join(dir, name), 0o644, []byte(f.Text)); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(out, "wrote %s instead of %s (%v): to use it, write %s there in %s\n", filepath.Join(dir, name), f.Path, refused, name, path)
+	return err
+}
+
+// createBelow creates a file below dir, unless it is there with the same content. The author of a
+// backup chooses the name, so it replaces no file, follows no link out of dir, and creates nothing
+// hidden: dir may be the home directory, where .ssh/config and .profile run commands.
+func createBelow(dir string, f inventory.TextFile, reserved string) (created bool, err error) {
+	name := filepath.Clean(f.Path)
+	switch {
+	case !filepath.IsLocal(name):
+		return false, errors.New("it is not below the directory of the inventory")
+	case strings.Contains("/"+filepath.ToSlash(name), "/."):
+		return false, errors.New("it is a hidden file")
+	case strings.HasPrefix(filepath.ToSlash(name)+"/", reserved+"/"):
+		return false, errors.New("the inventory has that name")
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return false, err
+	}
+	defer root.Close()
+	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return false, err
+	}
+	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		if has, err := root.ReadFile(name); err == nil && string(has) == f.Text {
+			return false, nil
+		}
+		return false, errors.New("it exists with other content")
+	} else if err != nil {
+		return false, err
+	}
+	_, err = file.WriteString(f.Text)
+	return true, errors.Join(err, file.Sync(), file.Close())
+}
+
+// localUses describes the files and variables of this computer that an inventory has muster write
+// to, log in with, or send to its hosts. An inventory has no key that runs a command here.
+func localUses(inv inventory.Inventory) []string {
+	var all []string
+	for _, h := range inv.Hosts {
+		for hop := &h.SSH; hop != nil; hop = hop.Bastion {
+			for _, key := range hop.Keys {
+				all = append(all, "logs in with "+key)
+			}
+			if len(hop.KnownHosts) > 0 {
+				all = append(all, "adds host keys to "+hop.KnownHosts[0])
+			}
+		}
+	}
+	for _, s := range inv.Registries.Servers {
+		if s.Password.File+s.Password.Variable != "" {
+			all = append(all, "sends "+s.Password.Source()+" to the hosts, as the password of "+s.Name)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
