@@ -66,7 +66,7 @@ type Versions struct {
 // bucket.
 type Target struct {
 	Name string `yaml:"name"`           // in reports and metrics
-	Keep int    `yaml:"keep,omitempty"` // number of the cluster's backups there; default: as on the host
+	Keep int    `yaml:"keep,omitempty"` // number of this host's backups there; default: as on the host
 
 	Directory string `yaml:"directory,omitempty"` // such as a mounted NFS share
 	// SameDisk allows a directory on the disk of the backups. Otherwise it is an error,

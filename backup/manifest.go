@@ -81,4 +81,6 @@ type Entry struct {
 	Backup File `json:"backup"`
 	// Recipients are the public keys to which it is encrypted.
 	Recipients []string `json:"recipients"`
+	// CopiedBy is the Writer.ID of the host that has stored this copy on a target.
+	CopiedBy string `json:"copiedBy,omitempty"`
 }

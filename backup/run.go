@@ -4,6 +4,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -15,7 +16,7 @@ const LastRun = "last-run.json"
 type Run struct {
 	Schema string    `json:"schema"`
 	Host   string    `json:"host"`
-	Time   time.Time `json:"time"`             // of its end
+	Time   time.Time `json:"time"`             // of its end, or of its latest progress while it copies
 	Backup *Entry    `json:"backup,omitempty"` // nil if none could be made
 	// Problem is why there is no backup, why it cannot be restored, or why older ones
 	// could not be deleted.
@@ -27,13 +28,36 @@ type Run struct {
 type Copied struct {
 	Target  string `json:"target"`
 	Problem string `json:"problem,omitempty"`
+	// Begun is set until the copy ends, and for good if the run was killed before. Problem is
+	// NotFinished then.
+	Begun time.Time `json:"begun,omitzero"`
+	// Unreadable is that of the target's Listing.
+	Unreadable []string `json:"unreadable,omitempty"`
 }
+
+// NotFinished is the Copied.Problem of a copy that has begun.
+const NotFinished = "not finished"
 
 // Snapshots is what `muster-etcd snapshots -o json` prints.
 type Snapshots struct {
 	Schema  string  `json:"schema"`
 	Backups []Entry `json:"backups"` // on this host, the newest first
 	LastRun *Run    `json:"lastRun,omitempty"`
+	// Unreadable has one sentence for each file on this host that was left out.
+	Unreadable []string `json:"unreadable,omitempty"`
+}
+
+// AllUnreadable returns Unreadable, and what the latest run could not read on the targets.
+func (s Snapshots) AllUnreadable() []string {
+	all := slices.Clone(s.Unreadable)
+	if s.LastRun != nil {
+		for _, c := range s.LastRun.Copies {
+			for _, problem := range c.Unreadable {
+				all = append(all, "target "+c.Target+": "+problem)
+			}
+		}
+	}
+	return all
 }
 
 // Metrics returns the state after a run in the text format of Prometheus. entries are the

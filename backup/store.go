@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,46 +48,61 @@ func (m Manifest) name() string {
 
 var namePattern = regexp.MustCompile(`^(.+)-([0-9]{8}T[0-9]{6}Z)-(.+)\.(?:backup|json)$`)
 
-// parseName returns the cluster and the time in the name of a backup's file.
-func parseName(name string) (cluster string, created time.Time, ok bool) {
+// fileName is what the name of a backup's file has.
+type fileName struct {
+	cluster, host string
+	created       time.Time
+}
+
+func parseName(name string) (fileName, bool) {
 	parts := namePattern.FindStringSubmatch(name)
 	if parts == nil {
-		return "", created, false
+		return fileName{}, false
 	}
 	created, err := time.Parse(timeFormat, parts[2])
-	return parts[1], created, err == nil
+	return fileName{cluster: parts[1], host: parts[3], created: created}, err == nil
 }
 
 // IsFile reports whether a file has the name of one of a backup's two files.
 func IsFile(name string) bool {
-	_, _, ok := parseName(name)
+	_, ok := parseName(name)
 	return ok
 }
 
-// List returns the backups of a cluster, the newest first; those of all clusters for "".
-// It returns the others even if there is an error for one.
-func List(ctx context.Context, s Store, cluster string) ([]Entry, error) {
+// Listing is what a store has of a cluster.
+type Listing struct {
+	Entries []Entry // the newest first
+	// Unreadable has one sentence for each backup whose description cannot be read, or is that of
+	// another one, as after a renaming. These backups are neither copied nor deleted.
+	Unreadable []string
+	halves     []string // files whose other one is missing
+}
+
+// List returns the backups of a cluster; those of all clusters for "". The error is that of
+// Store.List.
+func List(ctx context.Context, s Store, cluster string) (Listing, error) {
+	found := Listing{Entries: []Entry{}}
 	files, err := s.List(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list backups: %w", err)
+		return found, fmt.Errorf("list backups: %w", err)
 	}
-	entries := []Entry{}
-	var errs []error
 	for _, file := range files {
-		base, isManifest := strings.CutSuffix(file, manifestSuffix)
-		of, _, ok := parseName(file)
-		if !ok || !isManifest || cluster != "" && of != cluster || !slices.Contains(files, base+archiveSuffix) {
-			continue
+		name, ok := parseName(file)
+		base := strings.TrimSuffix(file, path.Ext(file))
+		switch {
+		case !ok || cluster != "" && name.cluster != cluster:
+		case !slices.Contains(files, base+archiveSuffix) || !slices.Contains(files, base+manifestSuffix):
+			found.halves = append(found.halves, file)
+		case file == base+manifestSuffix:
+			if e, err := readEntry(ctx, s, file); err != nil {
+				found.Unreadable = append(found.Unreadable, fmt.Sprintf("read %s: %v: move it and its %s file to another directory, or delete them", file, err, archiveSuffix))
+			} else {
+				found.Entries = append(found.Entries, e)
+			}
 		}
-		e, err := readEntry(ctx, s, file)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("read %s: %w", file, err))
-			continue
-		}
-		entries = append(entries, e)
 	}
-	newestFirst(entries)
-	return entries, errors.Join(errs...)
+	newestFirst(found.Entries)
+	return found, nil
 }
 
 func newestFirst(entries []Entry) {
@@ -132,7 +148,7 @@ func Retained(entries []Entry, keep int) []Entry {
 const unfinishedAfter = 24 * time.Hour
 
 // Prune deletes all backups of a cluster that are not Retained, and files that an
-// interrupted run has left.
+// interrupted run has left. It is for a store that no other host writes to; see Sync.
 func Prune(ctx context.Context, s Store, cluster string, keep int) error {
 	return PruneBy(ctx, s, cluster, func(all []Entry) []Entry { return Retained(all, keep) })
 }
@@ -140,28 +156,28 @@ func Prune(ctx context.Context, s Store, cluster string, keep int) error {
 // PruneBy is Prune with another rule: retained gets all backups, the newest first, and
 // returns those that stay.
 func PruneBy(ctx context.Context, s Store, cluster string, retained func([]Entry) []Entry) error {
-	entries, err := List(ctx, s, cluster)
+	found, err := List(ctx, s, cluster)
 	if err != nil {
 		return err
 	}
-	kept := retained(entries)
-	files, err := s.List(ctx)
-	if err != nil {
-		return fmt.Errorf("list backups: %w", err)
+	return found.prune(ctx, s, retained(found.Entries))
+}
+
+// prune deletes what is listed and not kept.
+func (l Listing) prune(ctx context.Context, s Store, kept []Entry) error {
+	var files []string
+	for _, e := range l.Entries {
+		if !has(kept, e) {
+			files = append(files, e.name()+manifestSuffix, e.Backup.Name) // in this order: a backup that is listed is complete
+		}
 	}
-	is := func(file string) func(Entry) bool {
-		base := strings.TrimSuffix(strings.TrimSuffix(file, archiveSuffix), manifestSuffix)
-		return func(e Entry) bool { return e.name() == base }
+	for _, file := range l.halves {
+		if name, _ := parseName(file); time.Since(name.created) >= unfinishedAfter {
+			files = append(files, file)
+		}
 	}
-	slices.Sort(files)
-	slices.Reverse(files) // .json before .backup: a backup that is listed is complete
 	var errs []error
 	for _, file := range files {
-		of, created, ok := parseName(file)
-		running := !slices.ContainsFunc(entries, is(file)) && time.Since(created) < unfinishedAfter
-		if !ok || of != cluster || running || slices.ContainsFunc(kept, is(file)) {
-			continue
-		}
 		if err := s.Delete(ctx, file); err != nil {
 			errs = append(errs, fmt.Errorf("delete %s: %w", file, err))
 		}
@@ -169,35 +185,9 @@ func PruneBy(ctx context.Context, s Store, cluster string, retained func([]Entry
 	return errors.Join(errs...)
 }
 
-// Sync copies the backups of a cluster that a target lacks and would retain, reads each
-// copy back, and deletes old ones there.
-func Sync(ctx context.Context, from, to Store, cluster string, keep int) error {
-	local, err := List(ctx, from, cluster)
-	if err != nil {
-		return err
-	}
-	remote, err := List(ctx, to, cluster)
-	if err != nil {
-		return err
-	}
-	same := func(a Entry) func(Entry) bool {
-		return func(b Entry) bool { return a.Backup == b.Backup }
-	}
-	all := slices.Clone(remote)
-	for _, e := range local {
-		if !slices.ContainsFunc(remote, same(e)) {
-			all = append(all, e)
-		}
-	}
-	for _, e := range Retained(all, keep) {
-		if slices.ContainsFunc(remote, same(e)) {
-			continue
-		}
-		if err := Copy(ctx, from, to, e); err != nil {
-			return err
-		}
-	}
-	return Prune(ctx, to, cluster, keep)
+// has reports whether a backup with the same name and checksum is among entries.
+func has(entries []Entry, e Entry) bool {
+	return slices.ContainsFunc(entries, func(other Entry) bool { return other.Backup == e.Backup })
 }
 
 // window is how many bytes of a copy are requested at once from a distant store, whose

@@ -4,11 +4,13 @@ package backup_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,12 +32,12 @@ func made(t *testing.T, dir, key, cluster, host string, hour int) backup.Entry {
 
 func listed(t *testing.T, s backup.Store, cluster string) string {
 	t.Helper()
-	entries, err := backup.List(t.Context(), s, cluster)
+	found, err := backup.List(t.Context(), s, cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all []string
-	for _, e := range entries {
+	for _, e := range found.Entries {
 		all = append(all, e.Cluster+" "+e.Created.Format("15")+" "+e.Host)
 	}
 	return strings.Join(all, ", ")
@@ -45,7 +47,8 @@ func TestBackupsOfOneSecond(t *testing.T) {
 	dir := t.TempDir()
 	key, _ := ageKey(t)
 	first, second := made(t, dir, key, "prod", "cp-1", 2), made(t, dir, key, "prod", "cp-1", 2)
-	entries, err := backup.List(t.Context(), target.Directory(dir), "prod")
+	found, err := backup.List(t.Context(), target.Directory(dir), "prod")
+	entries := found.Entries
 	if err != nil || len(entries) != 2 || entries[0].Backup != second.Backup || entries[1].Backup != first.Backup {
 		t.Errorf("%+v, %v", entries, err)
 	}
@@ -80,13 +83,108 @@ func TestOldBackupsAreDeleted(t *testing.T) {
 	if err != nil || len(files) != 2*4+2 || slices.Contains(files, "prod-20200101T000000Z-cp-1.backup") {
 		t.Errorf("%q, %v", files, err)
 	}
-	// A description that cannot be read is no reason to delete its backup, or others.
-	writeFile(t, filepath.Join(dir, "prod-20261222T010203Z-cp-1.json"), "{", 0o600)
-	if err := backup.Prune(t.Context(), store, "prod", 1); err == nil || !strings.Contains(err.Error(), "prod-20261222T010203Z-cp-1.json") {
-		t.Errorf("%v", err)
+}
+
+// renamed gives both files of a backup another name, and returns that of its description.
+func renamed(t *testing.T, dir string, e backup.Entry) string {
+	t.Helper()
+	base := filepath.Join(dir, strings.TrimSuffix(e.Backup.Name, ".backup"))
+	if err := errors.Join(os.Rename(base+".backup", base+"-keep.backup"), os.Rename(base+".json", base+"-keep.json")); err != nil {
+		t.Fatal(err)
 	}
-	if after, err := store.List(t.Context()); err != nil || len(after) != len(files) {
-		t.Errorf("%q, %v", after, err)
+	return filepath.Base(base) + "-keep.json"
+}
+
+var cp1 = backup.Writer{Cluster: "prod", Host: "cp-1", ID: "a"}
+
+func TestUnreadableBackupsStayAndStopNothing(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	key, _ := ageKey(t)
+	const old = -24 * 3650 // which makes no file one of a run that may continue
+	here, there := renamed(t, from, made(t, from, key, "prod", "cp-1", old)), renamed(t, to, made(t, to, key, "prod", "cp-1", old+2))
+	cut := made(t, from, key, "prod", "cp-1", old+4)
+	writeFile(t, filepath.Join(from, strings.TrimSuffix(cut.Backup.Name, ".backup")+".json"), "{", 0o600)
+	for hour := range 3 {
+		made(t, from, key, "prod", "cp-1", 2*hour)
+		if err := backup.Prune(t.Context(), target.Directory(from), "prod", 2); err != nil {
+			t.Fatal(err)
+		}
+		unreadable, err := cp1.Sync(t.Context(), target.Directory(from), target.Directory(to), 2)
+		if err != nil || len(unreadable) != 1 || !strings.Contains(unreadable[0], there) {
+			t.Fatalf("%q, %v", unreadable, err)
+		}
+	}
+	for _, dir := range []string{from, to} {
+		if got, want := listed(t, target.Directory(dir), "prod"), "prod 05 cp-1, prod 03 cp-1"; got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+	found, err := backup.List(t.Context(), target.Directory(from), "prod")
+	if err != nil || len(found.Unreadable) != 2 || !strings.Contains(found.Unreadable[0], here) {
+		t.Errorf("%q, %v", found.Unreadable, err)
+	}
+}
+
+// A cluster that was restored for a drill has the names of the one that serves.
+func TestHostsDeleteOnlyTheirOwnCopies(t *testing.T) {
+	to := target.Directory(t.TempDir())
+	key, _ := ageKey(t)
+	half := filepath.Join(string(to), "prod-20200101T000000Z-cp-2.backup")
+	writeFile(t, half, "text", 0o600)
+	for machine := range 2 {
+		conf := backup.Config{Cluster: "prod", Host: "cp-1", Directory: t.TempDir()}
+		for run := range 3 {
+			made(t, conf.Directory, key, "prod", "cp-1", 6*machine+2*run)
+			w, err := conf.Writer()
+			if err := errors.Join(err, backup.Prune(t.Context(), target.Directory(conf.Directory), "prod", 1)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := w.Sync(t.Context(), target.Directory(conf.Directory), to, 2); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if got, want := listed(t, to, "prod"), "prod 11 cp-1, prod 09 cp-1, prod 05 cp-1, prod 03 cp-1"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	if _, err := os.Stat(half); err != nil {
+		t.Error(err)
+	}
+}
+
+// small is a target with room for some files.
+type small struct {
+	backup.Store
+	files int
+}
+
+func (s small) Put(ctx context.Context, name string, r io.Reader, size int64) error {
+	if has, err := s.List(ctx); err != nil || len(has) >= s.files {
+		return errors.Join(err, syscall.ENOSPC)
+	}
+	return s.Store.Put(ctx, name, r, size)
+}
+
+func TestALowerKeepFreesAFullTarget(t *testing.T) {
+	from, to := t.TempDir(), small{target.Directory(t.TempDir()), 8}
+	key, _ := ageKey(t)
+	for _, run := range []struct {
+		hours []int
+		keep  int
+		want  string
+		err   error
+	}{
+		{[]int{0, 1, 3, 5}, 4, "prod 06 cp-1, prod 04 cp-1, prod 02 cp-1, prod 01 cp-1", nil},
+		{[]int{7}, 4, "prod 06 cp-1, prod 04 cp-1, prod 02 cp-1, prod 01 cp-1", syscall.ENOSPC},
+		{nil, 2, "prod 08 cp-1, prod 06 cp-1, prod 01 cp-1", nil}, // the last one can be restored
+	} {
+		for _, hour := range run.hours {
+			made(t, from, key, "prod", "cp-1", hour)
+		}
+		_, err := cp1.Sync(t.Context(), target.Directory(from), to, run.keep)
+		if got := listed(t, to, "prod"); got != run.want || !errors.Is(err, run.err) {
+			t.Errorf("%s, %v; want %s, %v", got, err, run.want, run.err)
+		}
 	}
 }
 
@@ -139,7 +237,7 @@ func TestCopiesAreReadBack(t *testing.T) {
 	}
 	made(t, string(to), key, "prod", "cp-2", 7)
 	for _, suffix := range []string{".backup", ".json"} {
-		err := backup.Sync(t.Context(), target.Directory(from), lossy{to, suffix}, "prod", 3)
+		_, err := cp1.Sync(t.Context(), target.Directory(from), lossy{to, suffix}, 2)
 		if err == nil || !strings.Contains(err.Error(), suffix+": read the copy back") {
 			t.Errorf("a target that changes files: %v", err)
 		}
@@ -148,7 +246,7 @@ func TestCopiesAreReadBack(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	for range 2 {
-		if err := backup.Sync(t.Context(), target.Directory(from), to, "prod", 3); err != nil {
+		if _, err := cp1.Sync(t.Context(), target.Directory(from), to, 2); err != nil {
 			t.Fatal(err)
 		}
 		if got, want := listed(t, to, "prod"), "prod 09 cp-1, prod 08 cp-2, prod 07 cp-1"; got != want {
@@ -158,7 +256,7 @@ func TestCopiesAreReadBack(t *testing.T) {
 	// An original that its disk has damaged does not replace copies.
 	e := made(t, from, key, "prod", "cp-1", 12)
 	writeFile(t, filepath.Join(from, e.Backup.Name), "text", 0o600)
-	if err := backup.Sync(t.Context(), target.Directory(from), to, "prod", 3); err == nil || !strings.Contains(err.Error(), "the original") {
+	if _, err := cp1.Sync(t.Context(), target.Directory(from), to, 2); err == nil || !strings.Contains(err.Error(), "the original") {
 		t.Errorf("a damaged original: %v", err)
 	}
 	if got, want := listed(t, to, "prod"), "prod 09 cp-1, prod 08 cp-2, prod 07 cp-1"; got != want {

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,12 +58,6 @@ func (s State) BackupRecipients() []string {
 	return all
 }
 
-// Backups returns what each control plane has, the newest first. The error joins those of
-// the control planes that did not answer.
-func (c *Cluster) Backups(ctx context.Context) ([]Backup, error) {
-	return listBackups(ctx, c.Pool, c.ControlPlanes())
-}
-
 // NewestFor returns the first of some backups, which have the order of Backups, that can be restored
 // with the version of Kubernetes in an inventory.
 func NewestFor(inv inventory.Inventory, all []Backup) (Backup, bool) {
@@ -74,28 +69,32 @@ func NewestFor(inv inventory.Inventory, all []Backup) (Backup, bool) {
 	return Backup{}, false
 }
 
-func listBackups(ctx context.Context, r Runner, hosts []string) ([]Backup, error) {
-	found, err := allSnapshots(ctx, r, hosts)
-	var all []Backup
+// Backups returns what each control plane has, the newest first, and one sentence for each file
+// that was left out. The error joins those of the control planes that did not answer.
+func (c *Cluster) Backups(ctx context.Context) (all []Backup, unreadable []string, err error) {
+	hosts := c.ControlPlanes()
+	found, errs := allSnapshots(ctx, c.Pool, hosts)
 	for i, host := range hosts {
 		for _, b := range found[i].Backups {
 			all = append(all, Backup{Entry: b, On: host})
 		}
+		for _, problem := range found[i].AllUnreadable() {
+			unreadable = append(unreadable, host+": "+problem)
+		}
 	}
 	slices.SortStableFunc(all, func(a, b Backup) int { return b.Created.Compare(a.Created) })
-	return all, err
+	return all, unreadable, errors.Join(errs...)
 }
 
-// allSnapshots asks the hosts side by side. The answers are in their order, empty for those
-// without one; the error joins theirs.
-func allSnapshots(ctx context.Context, r Runner, hosts []string) ([]backup.Snapshots, error) {
+// allSnapshots asks the hosts side by side. Answers and errors are in their order.
+func allSnapshots(ctx context.Context, r Runner, hosts []string) ([]backup.Snapshots, []error) {
 	found, errs := make([]backup.Snapshots, len(hosts)), make([]error, len(hosts))
 	var asked sync.WaitGroup
 	for i, host := range hosts {
 		asked.Go(func() { found[i], errs[i] = snapshots(ctx, r, host) })
 	}
 	asked.Wait()
-	return found, errors.Join(errs...)
+	return found, errs
 }
 
 func snapshots(ctx context.Context, r Runner, host string) (backup.Snapshots, error) {
@@ -192,24 +191,49 @@ func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 // creating more.
 func (l *look) backups(ctx context.Context) {
 	hosts := l.answering(inventory.ControlPlane)
-	// The error is that of an earlier version, which has no backups; otherwise the state of
-	// the timer explains it.
-	found, _ := allSnapshots(ctx, l.hosts, hosts)
+	found, errs := allSnapshots(ctx, l.hosts, hosts)
+	now := time.Now()
 	for i, host := range hosts {
+		h := l.host(host)
+		if errs[i] != nil {
+			h.foundFirst(diagnose.NoBackup("its backups cannot be listed", errs[i].Error()))
+			continue
+		}
 		for _, b := range found[i].Backups {
 			if b.Restorable && (l.status.Backup == nil || b.Created.After(l.status.Backup.Created)) {
 				l.status.Backup = &Backup{Entry: b, On: host}
 			}
 		}
-		l.host(host).found(unfinished(found[i].LastRun))
+		if f := unfinished(found[i].LastRun, now, l.cluster.Backup.Every); f != nil {
+			h.found(f)
+		} else {
+			h.foundFirst(l.failedRun(ctx, host))
+		}
+		if files := found[i].AllUnreadable(); len(files) > 0 {
+			h.found(diagnose.NoBackup("some files of backups cannot be read", files...))
+		}
 	}
 	if b := l.status.Backup; b != nil {
-		l.host(b.On).found(outdated(b.Created, time.Now(), l.cluster.Backup.Every))
+		l.host(b.On).found(outdated(b.Created, now, l.cluster.Backup.Every))
 	}
 }
 
-// unfinished is the finding that the latest run has created no backup, or not all copies.
-func unfinished(run *backup.Run) *diagnose.Finding {
+// failedRun is the finding that a run has failed without a result that explains it: it was killed,
+// or could not write one.
+func (l *look) failedRun(ctx context.Context, host string) *diagnose.Finding {
+	// The exit code is that of a unit that is not active.
+	if state, _ := l.hosts.Run(ctx, host, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) != "failed" {
+		return nil
+	}
+	return diagnose.NoBackup("the latest backup failed", templates.BackupService+" has ended before it recorded its result")
+}
+
+// copyTime is how long a copy may run before it is reported, as by the alert BackupNotCopied.
+const copyTime = 15 * time.Minute
+
+// unfinished is the finding that the latest run has created no backup or not all copies, or that
+// it was long ago.
+func unfinished(run *backup.Run, now time.Time, every time.Duration) *diagnose.Finding {
 	if run == nil {
 		return nil
 	}
@@ -218,20 +242,34 @@ func unfinished(run *backup.Run) *diagnose.Finding {
 	}
 	var reasons []string
 	for _, c := range run.Copies {
-		if c.Problem != "" {
+		switch {
+		case c.Problem == "":
+		case c.Begun.IsZero():
 			reasons = append(reasons, fmt.Sprintf("copy to %s: %s", c.Target, c.Problem))
+		case now.Sub(c.Begun) >= copyTime:
+			reasons = append(reasons, fmt.Sprintf("copy to %s: %s since %s", c.Target, c.Problem, utcMinute(c.Begun)))
 		}
 	}
-	if len(reasons) == 0 {
-		return nil
+	switch {
+	case len(reasons) > 0:
+		return diagnose.NoBackup("the latest backup was not copied", reasons...)
+	case overdue(run.Time, now, every):
+		return diagnose.NoBackup(fmt.Sprintf("its latest backup is of %s, and it should create one every %s", utcMinute(run.Time), every))
 	}
-	return diagnose.NoBackup("the latest backup was not copied", reasons...)
+	return nil
 }
 
-// outdated is the finding that the newest backup is older than two intervals and an hour.
+// overdue reports whether two intervals and an hour have passed since a time.
+func overdue(since, now time.Time, every time.Duration) bool {
+	return now.Sub(since) >= 2*every+time.Hour
+}
+
+func utcMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+
+// outdated is the finding that the newest backup is overdue.
 func outdated(created, now time.Time, every time.Duration) *diagnose.Finding {
-	if now.Sub(created) < 2*every+time.Hour {
+	if !overdue(created, now, every) {
 		return nil
 	}
-	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", created.UTC().Format("2006-01-02 15:04 MST"), every))
+	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", utcMinute(created), every))
 }

@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,6 +48,7 @@ type hosts struct {
 	ends        time.Time // the certificates of w-1; zero is in a year
 	renewal     []string  // errors of their last renewal
 	evidence    []string
+	snapshots   string // what muster-etcd prints; empty is no backup yet
 
 	mu    sync.Mutex
 	aims  map[string]diagnose.Aims
@@ -89,6 +91,8 @@ func (h *hosts) Run(_ context.Context, host string, argv ...string) ([]byte, err
 			return certificates(time.Now().AddDate(1, 0, 0)), nil
 		}
 		return certificates(h.ends, h.renewal...), nil
+	case strings.HasSuffix(argv[0], "/muster-etcd") && argv[1] == "snapshots":
+		return []byte(cmp.Or(h.snapshots, "{}")), nil
 	case argv[0] == "cat" && h.report != "":
 		return []byte(h.report), nil
 	}

@@ -13,7 +13,7 @@ import (
 // Backup configures the backups that every control plane creates of the cluster.
 type Backup struct {
 	Every time.Duration // between two backups of one control plane
-	Keep  int           // how many each control plane and each place of Copies keeps
+	Keep  int           // how many each control plane keeps
 	// Recipients are the public keys whose owners can open a backup: "age1…" or
 	// "ssh-ed25519 AAAA…". Without any, muster creates a key for the operator.
 	Recipients []string
@@ -28,7 +28,7 @@ type BackupCopy struct {
 	HostKey   string // of the SFTP server, "ssh-ed25519 AAAA…"
 	S3        string // https://server/bucket/prefix
 	Region    string // of the bucket; empty is the server's default
-	Keep      int    // how many backups; 0 is Backup.Keep for each control plane
+	Keep      int    // how many backups of each control plane; 0 is Backup.Keep
 	// Credentials is a file on the control planes with the S3 access key.
 	Credentials string
 }

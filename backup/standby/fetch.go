@@ -47,8 +47,8 @@ type found struct {
 // ones. A run that is interrupted leaves whole copies only, and the next one continues.
 func (f Fetcher) Run(ctx context.Context) Run {
 	run := Run{Schema: Schema, Sources: make([]Answer, len(f.Config.Sources))}
-	have, err := backup.List(ctx, f.Store, f.Config.Cluster)
-	problems := []error{err}
+	here, err := backup.List(ctx, f.Store, f.Config.Cluster)
+	have, problems := here.Entries, []error{err}
 	var damaged error
 	if i := newest(have); i >= 0 {
 		// A damaged copy counts as none, and is replaced while a control plane has the backup.
@@ -90,8 +90,9 @@ func (f Fetcher) list(ctx context.Context, answers []Answer) []found {
 	for i, s := range f.Config.Sources {
 		answers[i].Name = s.Name
 		asked.Go(func() {
-			err := f.Open(ctx, s.target(), func(store backup.Store) (err error) {
-				lists[i], err = backup.List(ctx, store, f.Config.Cluster)
+			err := f.Open(ctx, s.target(), func(store backup.Store) error {
+				has, err := backup.List(ctx, store, f.Config.Cluster)
+				lists[i], answers[i].Unreadable = has.Entries, has.Unreadable
 				return err
 			})
 			if err != nil {

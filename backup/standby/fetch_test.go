@@ -80,7 +80,7 @@ func (s *sites) has() string {
 		s.t.Fatal(err)
 	}
 	var times []string
-	for _, e := range all {
+	for _, e := range all.Entries {
 		times = append(times, e.Created.Format("02-15:04"))
 	}
 	return strings.Join(times, " ")
@@ -227,8 +227,10 @@ func TestReport(t *testing.T) {
 		"there is no copy that can be restored": func(r *standby.Report) { r.Backups = nil },
 		"no backup was fetched yet":             func(r *standby.Report) { r.LastRun = nil },
 		"the latest run: disk":                  func(r *standby.Report) { r.LastRun = &standby.Run{Problem: "disk"} },
-		"cp-1: no route":                        func(r *standby.Report) { r.LastRun = &standby.Run{Sources: []standby.Answer{{"cp-1", "no route"}}} },
-		"1000 MB are free":                      func(r *standby.Report) { r.FreeBytes = 1e9 },
+		"cp-1: no route": func(r *standby.Report) {
+			r.LastRun = &standby.Run{Sources: []standby.Answer{{Name: "cp-1", Problem: "no route"}}}
+		},
+		"1000 MB are free": func(r *standby.Report) { r.FreeBytes = 1e9 },
 		"the cluster with its next backup needs 4395 MB": func(r *standby.Report) {
 			r.FreeBytes, r.Backups = standby.Reserve, []backup.Entry{{Manifest: e.Manifest, Backup: backup.File{Name: "a", Size: 1e8}}}
 		},
@@ -278,5 +280,27 @@ func TestConfig(t *testing.T) {
 	if err != nil || got.MaxAge != c.MaxAge || len(got.Sources) != 1 || got.Sources[0].Name != "cp-1" || got.Sources[0].Address != "10.0.0.11:22" ||
 		!slices.Equal(got.Sources[0].HostKeys, c.Sources[0].HostKeys) {
 		t.Errorf("%+v, %v, from\n%s", got, err, data)
+	}
+}
+
+// A control plane with such a file still answers: a failover must not take it for lost.
+func TestUnreadableBackupsAreReportedAndStopNothing(t *testing.T) {
+	s := newSites(t, "cp-1")
+	for _, dir := range []string{s.here, s.first["cp-1"]} {
+		for _, suffix := range []string{".json", ".backup"} {
+			if err := os.WriteFile(filepath.Join(dir, "demo-20200101T000000Z-cp-1"+suffix), []byte("{"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	var run standby.Run
+	for i, want := range []string{"22-09:00", "22-10:00 22-09:00", "22-11:00 22-10:00"} {
+		s.makes("cp-1", time.Duration(3-i)*time.Hour, true)
+		run = s.fetches(want, "")
+	}
+	report := standby.Report{LastRun: &run, FreeBytes: 2 * standby.Reserve, Unreadable: []string{"read a copy"}}
+	problems := strings.Join(report.Problems(noon), "; ")
+	if len(report.FetchProblems()) > 0 || !strings.Contains(problems, "read a copy; cp-1: read demo-20200101T000000Z-cp-1.json") {
+		t.Errorf("%q, %s", report.FetchProblems(), problems)
 	}
 }

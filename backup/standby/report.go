@@ -4,6 +4,7 @@ package standby
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,8 @@ type Run struct {
 type Answer struct {
 	Name    string `json:"name"`
 	Problem string `json:"problem,omitempty"`
+	// Unreadable is that of its backup.Listing. The other backups are fetched.
+	Unreadable []string `json:"unreadable,omitempty"`
 }
 
 // Test is the result of `muster-etcd standby test`: a copy was restored on this host.
@@ -54,6 +57,8 @@ type Report struct {
 	LastTest      *Test          `json:"lastTest,omitempty"`
 	FreeBytes     int64          `json:"freeBytes"`
 	MaxAgeSeconds float64        `json:"maxAgeSeconds"`
+	// Unreadable has one sentence for each file on this host that was left out.
+	Unreadable []string `json:"unreadable,omitempty"`
 }
 
 // Newest returns the newest copy that can be restored, or nil.
@@ -75,9 +80,23 @@ func (r Report) Problems(now time.Time) []string {
 	} else if now.Sub(e.Created) > allowed {
 		all = append(all, fmt.Sprintf("the newest copy is of %s, and maxAge is %s", e.Created.UTC().Format("2006-01-02 15:04 MST"), allowed))
 	}
-	all = append(all, r.FetchProblems()...)
+	all = slices.Concat(all, r.FetchProblems(), r.unreadable())
 	if r.LastTest != nil && r.LastTest.Problem != "" {
 		all = append(all, fmt.Sprintf("%s could not be restored for a test: %s", r.LastTest.Backup, r.LastTest.Problem))
+	}
+	return all
+}
+
+// unreadable returns the files that were left out, here and at the first site: one of them may be
+// the newest backup.
+func (r Report) unreadable() []string {
+	all := slices.Clone(r.Unreadable)
+	if r.LastRun != nil {
+		for _, s := range r.LastRun.Sources {
+			for _, problem := range s.Unreadable {
+				all = append(all, s.Name+": "+problem)
+			}
+		}
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 
 	"golang.org/x/crypto/ssh"
 
@@ -31,9 +32,14 @@ func publicLine(key ssh.Signer) string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key.PublicKey()))) + " " + comment
 }
 
+// keyFiles guards the creation of a key: targets share one, and are used at the same time.
+var keyFiles sync.Mutex
+
 // loadKey reads a private key, and creates it with the public one beside it if there is
 // none.
 func loadKey(path string) (ssh.Signer, error) {
+	keyFiles.Lock()
+	defer keyFiles.Unlock()
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := remove(os.Remove(path + ".pub")); err != nil { // of a private key that is lost

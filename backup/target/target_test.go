@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,7 +112,7 @@ func copies(t *testing.T, s backup.Store) {
 		if _, err := backup.Write(dir, []string{key.Recipient().String()}, m, []backup.Source{{Name: backup.Database, Path: database}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := backup.Sync(t.Context(), target.Directory(dir), s, "prod", 2); err != nil {
+		if _, err := (backup.Writer{Cluster: "prod", Host: "cp-1", ID: "a"}).Sync(t.Context(), target.Directory(dir), s, 2); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -198,5 +199,18 @@ func sweeps(t *testing.T, dir string, c backup.Target) {
 	left, err := filepath.Glob(filepath.Join(dir, ".part-*"))
 	if err != nil || !slices.Equal(left, []string{recent}) {
 		t.Errorf("left: %q, %v", left, err)
+	}
+}
+
+func TestTargetsShareOneKey(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "ssh.key")
+	lines, errs := make([]string, 16), make([]error, 16)
+	var all sync.WaitGroup
+	for i := range lines {
+		all.Go(func() { lines[i], errs[i] = target.PublicKey(path) })
+	}
+	all.Wait()
+	if err := errors.Join(errs...); err != nil || len(slices.Compact(lines)) != 1 {
+		t.Errorf("%q, %v", lines, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -70,33 +71,33 @@ func (c *command) backup(ctx context.Context, conf backup.Config) error {
 		return err
 	}
 	defer unlock()
+	run, err := create(ctx, conf)
+	// Earlier backups are copied even if there is no new one.
+	err = errors.Join(err, copyToAll(ctx, conf, &run, copyTo))
+	if run.Backup == nil {
+		return err
+	}
+	return errors.Join(err, show(c, run, printRun))
+}
+
+// create makes a backup and deletes old ones. The error is the Problem of the run.
+func create(ctx context.Context, conf backup.Config) (backup.Run, error) {
 	run := backup.Run{Schema: backup.Schema, Host: conf.Host, Copies: []backup.Copied{}}
+	prune := func() error { return backup.Prune(ctx, target.Directory(conf.Directory), conf.Cluster, conf.Keep) }
+	// Also before, so that a lower keep frees a full disk. What cannot be deleted is tried again
+	// below, and reported there.
+	_ = prune()
 	entry, err := repeated(ctx, func() (backup.Entry, error) { return makeBackup(ctx, conf) })
 	if err == nil {
 		run.Backup = &entry
 		if !entry.Restorable {
 			err = fmt.Errorf("backup %s cannot be restored: %s", entry.Backup.Name, entry.Problem)
 		}
-		err = errors.Join(err, backup.Prune(ctx, target.Directory(conf.Directory), conf.Cluster, conf.Keep))
 	}
-	if err != nil {
+	if err = errors.Join(err, prune()); err != nil {
 		run.Problem = err.Error()
 	}
-	// Earlier backups are copied even if there is no new one.
-	for _, t := range conf.Copies {
-		copied := backup.Copied{Target: t.Name}
-		if failed := copyTo(ctx, conf, t); failed != nil {
-			copied.Problem = failed.Error()
-			err = errors.Join(err, failed)
-		}
-		run.Copies = append(run.Copies, copied)
-	}
-	run.Time = time.Now().UTC().Truncate(time.Second)
-	err = errors.Join(err, writeResult(conf, run))
-	if run.Backup == nil {
-		return err
-	}
-	return errors.Join(err, show(c, run, printRun))
+	return run, err
 }
 
 // triggerEnv names the timer that has started this run. Other runs, and those of a systemd before 252,
@@ -105,36 +106,32 @@ const triggerEnv = "TRIGGER_UNIT"
 
 // repeated calls a function once or, in a run that a timer has started, until it succeeds or for a
 // quarter of an hour: the next run is hours later, and no member of etcd may answer while a cluster
-// starts.
+// starts. It does not repeat after a full disk.
 func repeated[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	if os.Getenv(triggerEnv) == "" {
 		return f()
 	}
-	return backoff.Retry(ctx, f, backoff.WithMaxElapsedTime(15*time.Minute))
+	return backoff.Retry(ctx, func() (T, error) {
+		result, err := f()
+		if errors.As(err, new(*atomicfile.NoSpaceError)) { // each attempt could fill the disk of etcd again
+			err = backoff.Permanent(err)
+		}
+		return result, err
+	}, backoff.WithMaxElapsedTime(15*time.Minute))
 }
 
-func copyTo(ctx context.Context, conf backup.Config, t backup.Target) error {
-	if err := target.OtherDisk(conf.Directory, t); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
-	defer cancel()
-	return target.Use(ctx, t, func(s backup.Store) error {
-		return backup.Sync(ctx, target.Directory(conf.Directory), s, conf.Cluster, t.Keep)
-	})
-}
-
-// writeResult writes the files that others read: the latest run, and the metrics.
-func writeResult(conf backup.Config, run backup.Run) error {
+// writeResult sets the time of the run, and writes the files that others read: the run, and the metrics.
+func writeResult(conf backup.Config, run *backup.Run) error {
+	run.Time = time.Now().UTC() // not rounded: `muster backup create` tells results apart by it
 	text, err := json.MarshalIndent(run, "", "  ")
 	if err != nil {
 		return err
 	}
 	// Without the context, which may have ended the run.
-	entries, err := backup.List(context.Background(), target.Directory(conf.Directory), conf.Cluster)
+	found, err := backup.List(context.Background(), target.Directory(conf.Directory), conf.Cluster)
 	return errors.Join(err,
 		atomicfile.Write(filepath.Join(conf.Directory, backup.LastRun), 0o600, text),
-		atomicfile.Write(conf.Metrics, 0o644, []byte(run.Metrics(entries))))
+		atomicfile.Write(conf.Metrics, 0o644, []byte(run.Metrics(found.Entries))))
 }
 
 func printRun(out io.Writer, run backup.Run) error {
@@ -149,18 +146,12 @@ func printRun(out io.Writer, run backup.Run) error {
 }
 
 func (c *command) snapshots(ctx context.Context, conf backup.Config) error {
-	list := backup.Snapshots{Schema: backup.Schema}
-	var err error
-	list.Backups, err = backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
+	found, err := backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
 	if errors.Is(err, fs.ErrNotExist) { // no backup was made yet
-		list.Backups, err = []backup.Entry{}, nil
+		err = nil
 	}
-	text, missing := os.ReadFile(filepath.Join(conf.Directory, backup.LastRun))
-	if missing == nil {
-		err = errors.Join(err, json.Unmarshal(text, &list.LastRun))
-	} else if !errors.Is(missing, fs.ErrNotExist) {
-		err = errors.Join(err, missing)
-	}
+	list := backup.Snapshots{Schema: backup.Schema, Backups: found.Entries}
+	list.Unreadable = slices.Concat(found.Unreadable, readResult(filepath.Join(conf.Directory, backup.LastRun), &list.LastRun))
 	return errors.Join(err, show(c, list, printSnapshots))
 }
 
@@ -171,16 +162,19 @@ func printSnapshots(out io.Writer, list backup.Snapshots) error {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%s\n",
 			e.Created.Format("2006-01-02 15:04 MST"), yes(e.Restorable), e.Revision, e.Keys, atomicfile.Size(e.Backup.Size), e.Backup.Name)
 	}
-	if err := table.Flush(); err != nil || list.LastRun == nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
-	var lines []string
+	lines := list.AllUnreadable()
+	if list.LastRun == nil {
+		return printLines(out, lines)
+	}
 	if list.LastRun.Problem != "" {
 		lines = append(lines, "the latest run: "+list.LastRun.Problem)
 	}
 	for _, c := range list.LastRun.Copies {
 		if c.Problem != "" {
-			lines = append(lines, "the latest run: "+c.Problem)
+			lines = append(lines, "the latest run: copy to "+c.Target+": "+c.Problem)
 		}
 	}
 	return printLines(out, lines)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -18,9 +19,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/backup/standby"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/etcdtest"
+	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/notifytest"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // programEnv makes this test the program itself, which `muster-etcd backup` starts.
@@ -116,6 +120,115 @@ func TestRepeated(t *testing.T) {
 	}
 }
 
+func TestFullDisksAreNotTriedAgain(t *testing.T) {
+	t.Setenv(triggerEnv, "muster-backup.timer")
+	calls := 0
+	_, err := repeated(t.Context(), func() (int, error) {
+		if calls++; calls == 1 {
+			return 0, &atomicfile.NoSpaceError{}
+		}
+		return 0, nil
+	})
+	if calls != 1 || err == nil {
+		t.Errorf("%d calls, %v", calls, err)
+	}
+}
+
+// stored writes backups of earlier runs, of which the oldest one can be restored.
+func stored(t *testing.T, conf backup.Config, count int) {
+	t.Helper()
+	if err := os.MkdirAll(conf.Directory, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for i := range count {
+		m := backup.Manifest{Cluster: conf.Cluster, Host: conf.Host, Created: time.Date(2026, 1, 1+i, 0, 0, 0, 0, time.UTC), Restorable: i == 0}
+		if _, err := backup.Write(conf.Directory, conf.Recipients, m, []backup.Source{{Name: backup.Database, Path: conf.Files[0]}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestBackupsLeaveRoomForEtcd(t *testing.T) {
+	t.Setenv(programEnv, "1")
+	c := etcdtest.Configs(t, etcdtest.NewCA(t), "m1")[0]
+	serve(t, configFile(t, c))
+	conf, file, _ := backupConfig(t, c)
+	stored(t, conf, 4)
+	t.Cleanup(func() { freeSpace = free })
+	before := 0
+	freeSpace = func(dir string) (int64, error) {
+		files, err := filepath.Glob(filepath.Join(dir, "*.backup"))
+		before = len(files)
+		return reserve + 1, err
+	}
+	if got := runIn("backup", "--config", file); got.code != exitError || !strings.Contains(got.err, "no space left in "+conf.Directory) {
+		t.Errorf("%+v", got)
+	}
+	// The newest one stays, and the one that can be restored.
+	if list := snapshotsOf(t, file); before != 2 || len(list.Backups) != 2 || !list.Backups[1].Restorable || list.LastRun.Backup != nil {
+		t.Errorf("%d backups before the snapshot, then %+v", before, list)
+	}
+}
+
+func TestUnreadableFilesHideNoBackup(t *testing.T) {
+	conf, file, _ := backupConfig(t, etcdtest.Configs(t, etcdtest.NewCA(t), "m1")[0])
+	stored(t, conf, 2)
+	for _, name := range []string{"prod-20260102T000000Z-cp-1.json", backup.LastRun} {
+		if err := os.WriteFile(filepath.Join(conf.Directory, name), []byte("{"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := runIn("snapshots", "--config", file)
+	for _, want := range []string{"prod-20260101T000000Z-cp-1.backup", "read prod-20260102T000000Z-cp-1.json", backup.LastRun} {
+		if got.code != 0 || !strings.Contains(got.out, want) {
+			t.Errorf("%+v, want %q", got, want)
+		}
+	}
+	// A failover needs this report.
+	report, err := reportOf(t.Context(), standby.Config{Cluster: conf.Cluster, Directory: conf.Directory})
+	if err != nil || report.Newest() == nil || len(report.Unreadable) != 2 {
+		t.Errorf("%+v, %v", report, err)
+	}
+}
+
+func TestATargetThatHangsStopsNoOther(t *testing.T) {
+	dir := t.TempDir()
+	conf := backup.Config{Cluster: "prod", Directory: dir, Metrics: filepath.Join(dir, "metrics.prom"), Copies: []backup.Target{{Name: "nfs"}, {Name: "s3"}}}
+	shows := func(nfs, s3 string) {
+		t.Helper()
+		var run backup.Run
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := poll.Until(ctx, func(context.Context) (bool, error) {
+			run = backup.Run{}
+			err := readJSON(filepath.Join(dir, backup.LastRun), &run)
+			return len(run.Copies) == 2 && run.Copies[0].Problem == nfs && run.Copies[1].Problem == s3, err
+		})
+		if err != nil {
+			t.Fatalf("%+v, %v; want %q and %q", run, err, nfs, s3)
+		}
+	}
+	answers := map[string]chan struct{}{"nfs": make(chan struct{}), "s3": make(chan struct{})}
+	defer close(answers["nfs"])
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- copyToAll(ctx, conf, &backup.Run{}, func(_ context.Context, _ backup.Config, _ backup.Writer, t backup.Target) ([]string, error) {
+			<-answers[t.Name] // and ignores the context
+			return nil, nil
+		})
+	}()
+	shows(backup.NotFinished, backup.NotFinished)
+	close(answers["s3"])
+	shows(backup.NotFinished, "")
+	cancel()
+	shows("target nfs: not finished: context canceled: check that its server answers", "")
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+}
+
 func TestBackupAndRestore(t *testing.T) {
 	t.Setenv(programEnv, "1")
 	c := etcdtest.Configs(t, etcdtest.NewCA(t), "m1")[0]
@@ -165,7 +278,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob(filepath.Join(conf.Directory, "*"))
-	if err != nil || len(files) != 2*2+2 {
+	if err != nil || len(files) != 2*2+3 {
 		t.Errorf("%q, %v", files, err)
 	}
 

@@ -65,7 +65,7 @@ func makeBackup(ctx context.Context, conf backup.Config) (backup.Entry, error) {
 	}
 	database := filepath.Join(work, backup.Database)
 	tls := etcd.TLS{Cert: conf.Etcd.Cert, Key: conf.Etcd.Key, CA: conf.Etcd.CA}
-	taken, err := member.Snapshot(ctx, conf.Etcd.Endpoints, tls, database)
+	taken, err := member.Snapshot(ctx, conf.Etcd.Endpoints, tls, database, func(size int64) error { return fits(conf.Directory, size) })
 	if err != nil {
 		return backup.Entry{}, err
 	}
@@ -86,6 +86,24 @@ func makeBackup(ctx context.Context, conf backup.Config) (backup.Entry, error) {
 	}
 	m.Restorable = err == nil
 	return backup.Write(conf.Directory, conf.Recipients, m, append([]backup.Source{{Name: backup.Database, Path: database}}, files...))
+}
+
+// reserve is the free space that a backup needs besides its files, in bytes. The member of the test
+// allocates up to 256 MB for its log. The rest stays for etcd, which often has the same disk, and
+// ends when that is full.
+const reserve = 1 << 30
+
+// freeSpace is replaced by tests.
+var freeSpace = free
+
+// fits returns a *atomicfile.NoSpaceError unless dir has room for a backup of a database with size
+// bytes. It is there twice: the snapshot, with the restored data and later with the encrypted file.
+func fits(dir string, size int64) error {
+	has, err := freeSpace(dir)
+	if need := 2*size + reserve; err == nil && has < need {
+		return fmt.Errorf("%w: free some, or lower backup.keep", &atomicfile.NoSpaceError{Mount: dir, Need: need, Free: has})
+	}
+	return err
 }
 
 // copyAll copies files to a directory, and has the backup read the copies.

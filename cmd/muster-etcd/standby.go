@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -153,11 +154,23 @@ func writeMetrics(conf standby.Config) error {
 // reportOf describes the copies. What was never written is missing in it.
 func reportOf(ctx context.Context, conf standby.Config) (standby.Report, error) {
 	r := standby.Report{Schema: standby.Schema, MaxAgeSeconds: conf.MaxAge.Seconds()}
-	var list, space error
-	r.Backups, list = backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
+	found, list := backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
+	r.Backups = found.Entries
+	r.Unreadable = slices.Concat(found.Unreadable, readResult(filepath.Join(conf.Directory, standby.LastRun), &r.LastRun),
+		readResult(filepath.Join(conf.Directory, standby.LastTest), &r.LastTest))
+	var space error
 	r.FreeBytes, space = free(conf.Directory)
-	return r, errors.Join(list, space, readJSON(filepath.Join(conf.Directory, standby.LastRun), &r.LastRun),
-		readJSON(filepath.Join(conf.Directory, standby.LastTest), &r.LastTest))
+	return r, errors.Join(list, space)
+}
+
+// readResult reads the result of a run, if there is one. It returns why it cannot, which is no
+// reason to hide the backups.
+func readResult[T any](path string, result **T) []string {
+	if err := readJSON(path, result); err != nil {
+		*result = nil
+		return []string{err.Error()}
+	}
+	return nil
 }
 
 func readJSON(path string, v any) error {

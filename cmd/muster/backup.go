@@ -43,8 +43,11 @@ func newBackupListCommand(s streams, name string) *cobra.Command {
 			}
 			defer c.close()
 			stop := c.logPending()
-			all, failed := c.Backups(cmd.Context())
+			all, unreadable, failed := c.Backups(cmd.Context())
 			stop()
+			for _, problem := range unreadable {
+				fmt.Fprintln(s.err, problem) //nolint:errcheck // a note
+			}
 			if output == "json" {
 				err = printJSON(s.out, struct {
 					Schema  string           `json:"schema"`
@@ -142,7 +145,7 @@ func newBackupDownloadCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			stop := c.logPending()
-			all, failed := c.Backups(cmd.Context())
+			all, _, failed := c.Backups(cmd.Context())
 			stop()
 			for _, b := range all {
 				named := len(args) > 0 && strings.TrimSuffix(args[0], ".backup") == strings.TrimSuffix(b.Backup.Name, ".backup")

@@ -82,7 +82,7 @@ func (s *session) canReturn(ctx context.Context) error {
 		return nil
 	}
 	defer s.logPending()()
-	all, unlisted := s.Backups(ctx)
+	all, _, unlisted := s.Backups(ctx)
 	return errors.Join(fmt.Errorf("%w.\n%s", refused, wayBack(s.Inventory, s.file, all, time.Now())), unlisted)
 }
 

@@ -113,7 +113,7 @@ func (s *session) setUpStandby(ctx context.Context, flags clusterFlags) error {
 // ensureBackup creates a backup unless a control plane has one that can be restored. A cluster
 // that has just begun, as after a failover, creates its first one only after some minutes.
 func (s *session) ensureBackup(ctx context.Context) error {
-	all, err := s.Backups(ctx)
+	all, _, err := s.Backups(ctx)
 	if err != nil || slices.ContainsFunc(all, func(b cluster.Backup) bool { return b.Restorable }) {
 		return err
 	}

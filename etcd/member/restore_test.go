@@ -91,6 +91,8 @@ func populate(t *testing.T, m *running) {
 	}
 }
 
+func anySize(int64) error { return nil }
+
 func snapshot(t *testing.T, members ...*running) (string, member.Taken) {
 	t.Helper()
 	var endpoints []string
@@ -98,7 +100,7 @@ func snapshot(t *testing.T, members ...*running) (string, member.Taken) {
 		endpoints = append(endpoints, m.c.AdvertiseClientURLs...)
 	}
 	file := filepath.Join(t.TempDir(), "etcd.db")
-	taken, err := member.Snapshot(t.Context(), endpoints, members[0].c.Health, file)
+	taken, err := member.Snapshot(t.Context(), endpoints, members[0].c.Health, file, anySize)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -359,7 +361,7 @@ func TestNoSnapshotWithoutAQuorum(t *testing.T) {
 		want      string
 	}{{endpoints, "the quorum"}, {endpoints[1:], "does not answer"}, {nil, "no endpoints"}} {
 		// The first has a leader until it misses the heartbeats of the other.
-		_, err := member.Snapshot(t.Context(), test.endpoints, all[0].c.Health, file)
+		_, err := member.Snapshot(t.Context(), test.endpoints, all[0].c.Health, file, anySize)
 		if err == nil || !strings.Contains(err.Error(), test.want) && !strings.Contains(err.Error(), "has no leader") {
 			t.Errorf("%q: %v, want %q", test.endpoints, err, test.want)
 		}

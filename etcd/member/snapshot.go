@@ -42,8 +42,9 @@ func (t Taken) Compare(s Summary) error {
 // Snapshot writes the database of one of the members to a file, and returns when it is on
 // disk. It prefers followers, which have less to do. The member has everything that was
 // written before the call: it answers a linearizable read first. So Snapshot needs a
-// quorum. The TLS files are those of a client.
-func Snapshot(ctx context.Context, endpoints []string, tls etcd.TLS, file string) (Taken, error) {
+// quorum. The TLS files are those of a client. fits gets the size of the member's database
+// in bytes before anything is written, and returns an error if there is no room for it.
+func Snapshot(ctx context.Context, endpoints []string, tls etcd.TLS, file string, fits func(size int64) error) (Taken, error) {
 	c := etcd.Config{Health: tls}
 	ordered, err := followersFirst(ctx, c, endpoints)
 	if err != nil {
@@ -51,7 +52,7 @@ func Snapshot(ctx context.Context, endpoints []string, tls etcd.TLS, file string
 	}
 	var errs []error
 	for _, endpoint := range ordered {
-		taken, err := snapshotOf(ctx, c, endpoint, file)
+		taken, err := snapshotOf(ctx, c, endpoint, file, fits)
 		if err == nil {
 			return taken, nil
 		}
@@ -94,7 +95,7 @@ func followersFirst(ctx context.Context, c etcd.Config, endpoints []string) ([]s
 	return append(followers, leaders...), nil
 }
 
-func snapshotOf(ctx context.Context, c etcd.Config, endpoint, file string) (Taken, error) {
+func snapshotOf(ctx context.Context, c etcd.Config, endpoint, file string, fits func(int64) error) (Taken, error) {
 	s, err := connect(ctx, c, endpoint)
 	if err != nil {
 		return Taken{}, err
@@ -104,6 +105,13 @@ func snapshotOf(ctx context.Context, c etcd.Config, endpoint, file string) (Take
 	defer cancel()
 	if _, err := s.Get(quorum, "health"); err != nil { // the key need not exist
 		return Taken{}, fmt.Errorf("a read through the quorum was not answered: %w", err)
+	}
+	status, err := s.statusOf(ctx, endpoint)
+	if err != nil {
+		return Taken{}, fmt.Errorf("read the size of the database: %w", err)
+	}
+	if err := fits(status.DbSize); err != nil {
+		return Taken{}, err
 	}
 	taken := Taken{Endpoint: endpoint}
 	if taken.Version, err = download(ctx, s, file); err != nil {

@@ -246,7 +246,7 @@ func dataSections() map[string][]Key {
 			{"s3", one(Text), "", "https://server/bucket/prefix"},
 			{"region", one(Text), "", "region of the bucket"},
 			{"credentials", one(Text), "/etc/muster/backup-credentials", "file on the control planes with the access key"},
-			{"keep", one(Number), "", "how many backups; default: backup.keep for each control plane"},
+			{"keep", one(Number), "", "how many backups of each control plane; default: backup.keep"},
 		},
 		"standby": {
 			{"primary", one(Text), "", "inventory file of the first site; required"},

@@ -137,7 +137,7 @@ func config(c phases.Cluster, h inventory.Host) backup.Config {
 	}
 	for i, place := range c.Backup.Copies {
 		t := target(i, place)
-		t.Keep = cmp.Or(place.Keep, c.Backup.Keep*len(c.ControlPlanes())) // which share it
+		t.Keep = cmp.Or(place.Keep, c.Backup.Keep)
 		if t.S3 != nil {
 			t.S3.Proxy = c.Proxy.HTTPS
 		}
