@@ -79,8 +79,8 @@ func TestRestore(t *testing.T) {
 	u.muster(t, "status")
 }
 
-// TestRestoreOnNewMachine has nothing but the backup of a cluster, and a machine with another address.
-// The worker follows. MUSTER_TEST_DATABASE_MB is the size of the objects; the default is 10.
+// TestRestoreOnNewMachine has nothing but the copy of a backup on an SFTP server, and a machine with
+// another address. The worker follows. MUSTER_TEST_DATABASE_MB is the size of the objects; the default is 10.
 func TestRestoreOnNewMachine(t *testing.T) {
 	skipUnlessAll(t)
 	megabytes, err := strconv.Atoi(cmp.Or(os.Getenv("MUSTER_TEST_DATABASE_MB"), "10"))
@@ -92,16 +92,26 @@ func TestRestoreOnNewMachine(t *testing.T) {
 		{Name: "cp-1", MemoryMiB: memory}, {Name: "cp-2", MemoryMiB: memory, Spare: true}, {Name: "w-1"},
 	}})
 	ports := regexp.MustCompile(`(?s)name: cp-1.*?(port: \d+).*name: cp-2.*?(port: \d+)`).FindStringSubmatch(u.file(t))
+	hostKey := u.on(t, "w-1", "mkdir /srv/muster; cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub")
+	u.on(t, "cp-1", "echo 10.77.0.21 nas.example.com >> /etc/hosts")
+	u.edit(t, "\nhosts:", "\nbackup: {copies: [{sftp: 'sftp://root@nas.example.com/srv/muster', hostKey: "+hostKey+"}]}\nhosts:")
 	u.muster(t, "init")
+	key := u.on(t, "cp-1", "systemctl start muster-backup 2>/dev/null; cat /var/lib/muster-backup/ssh.key.pub")
+	u.on(t, "w-1", "echo '"+key+"' >> /root/.ssh/authorized_keys")
 	u.muster(t, "sample")
 	u.fill(t, megabytes)
 	u.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
 	before := u.objects(t)
-	t.Log(u.muster(t, "backup", "create", "--to", u.dir))
-	if err := errors.Join(u.lab.Kill(t.Context(), "cp-1"), os.Remove(u.inventory), os.Remove(u.config)); err != nil {
+	t.Log(u.muster(t, "backup", "create"))
+	var copied bytes.Buffer
+	err = errors.Join(
+		u.lab.Kill(t.Context(), "cp-1"), os.Remove(u.inventory), os.Remove(u.config),
+		u.lab.Stream(t.Context(), "w-1", "cat $(ls /srv/muster/*.backup | tail -1)", nil, &copied),
+	)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(u.dir, "copied.backup"), copied.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(u.run(t, "muster", "", "restore", u.backupFile(t), "--yes")) // writes the inventory
+	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes")) // writes the inventory
 	u.edit(t, "10.77.0.11", "10.77.0.12")
 	u.edit(t, ports[1], ports[2])
 	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
