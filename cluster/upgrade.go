@@ -180,6 +180,19 @@ func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
 	return fmt.Sprintf("Kubernetes %s becomes %s: %s, %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, s.backupBefore(), strings.Join(parts, ", and then ")), findings
 }
 
+// Unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
+// nil unless the goal is an upgrade of Kubernetes.
+func (c *Cluster) Unfinished(s State, g Goal) error {
+	converge, ok := g.(Converge)
+	if !ok || converge.Older {
+		return nil
+	}
+	if u, _, err := converge.upgrade(c, s); err != nil || u == nil || u.Older {
+		return nil
+	}
+	return fmt.Errorf("the upgrade to Kubernetes %s is not complete: `muster status` has the version of each host, `muster apply` continues, and `muster rollback` returns", c.Inventory.Kubernetes)
+}
+
 // noBackups is a reason in messages.
 const noBackups = "no control plane creates backups yet"
 

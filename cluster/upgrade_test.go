@@ -241,6 +241,9 @@ func TestAnnounce(t *testing.T) {
 		if got, _ := cl.Announce(c.state, c.goal); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
+		if err := cl.Unfinished(c.state, c.goal); (err != nil) != (c.to == "1.37.3") {
+			t.Errorf("to %s, after a failure: %v", c.to, err)
+		}
 	}
 }
 

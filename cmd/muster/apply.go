@@ -181,7 +181,7 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 	}
 	report, err := s.run(ctx, p)
 	if err != nil {
-		return errors.Join(err, cluster.LeftOut(p))
+		return errors.Join(err, cluster.LeftOut(p), s.Unfinished(have, g))
 	}
 	report.Changed += first.Changed
 	report.Unchanged += first.Unchanged

@@ -42,8 +42,8 @@ func TestUpgradeFaults(t *testing.T) {
 				t.Error(failed)
 			}
 			fails := func(w string) bool { return strings.Contains(r.stderr, "muster: "+w+": kubelet") }
-			if r.code == 0 || fails("w-1") == fails("w-2") {
-				t.Errorf("want the failure of one worker: %s", r)
+			if r.code == 0 || fails("w-1") == fails("w-2") || !strings.Contains(r.stderr, "`muster rollback` returns") {
+				t.Errorf("want the failure of one worker, and the way back: %s", r)
 			}
 			untouched := "w-1"
 			if fails("w-1") {
