@@ -81,7 +81,26 @@ func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 	if f := first(ctx, chain); f != nil {
 		return *f
 	}
-	return *found("slow", fmt.Sprintf("everything works now, but it took longer than %s", c.Within()), h.log(ctx, unit)...)
+	var evidence []string
+	if e, ok := c.(step.Explainer); ok {
+		evidence = e.Explain(ctx, on)
+	} else {
+		evidence = h.log(ctx, unit)
+	}
+	if f := first(ctx, []link{h.met(c, evidence)}); f != nil {
+		return *f
+	}
+	return *found("slow", fmt.Sprintf("everything works now, but it took longer than %s", c.Within()), evidence...)
+}
+
+// met checks a condition once more: a chain does not have all of its causes.
+func (h prober) met(c step.Condition, evidence []string) link {
+	return func(ctx context.Context) *Finding {
+		if done, _ := c.Done(ctx, h.Host); !done { // the error of the step has the reason
+			return found("not-met", fmt.Sprintf("the step still waits until %s", c), evidence...)
+		}
+		return nil
+	}
 }
 
 // Local checks what a host needs to run pods, without the API.

@@ -94,6 +94,8 @@ var faults = FaultTable{
 		"set `kubernetes:` in the inventory file to the version of the newest API server, and run `muster apply`"},
 	{"slow", "host", "a step times out, and everything works afterwards",
 		"the host was slow or started late: run the same command again, which continues from here"},
+	{"not-met", "host", "a step times out, and muster finds no cause",
+		"read the lines above, and `muster status`; correct the cause, then run the same command again"},
 	{"unit-down", "unit", "a part of the cluster does not run after a reboot, an update or a manual change",
 		"read the lines above, correct the cause, then run `muster apply`; `journalctl -u UNIT` has more"},
 	{"disk-full", "unit", "pods stay in ContainerCreating or are evicted; units restart again and again",

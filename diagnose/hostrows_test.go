@@ -60,7 +60,10 @@ func hostRows() []row {
 			return w.dns(nowhere, `{"phase": "Running", "containerStatuses": [{"name": "coredns", "ready": true}]}`)
 		}},
 		{fault: "slow", find: func(w *world) *diagnose.Finding {
-			return w.wait(step.Answers{URL: "http://192.0.2.11:30080/", Timeout: time.Minute})
+			return w.wait(step.Settled{As: w.as, Timeout: time.Minute})
+		}},
+		{fault: "not-met", find: func(w *world) *diagnose.Finding {
+			return w.wait(step.Answers{URL: "http://127.0.0.1:1/", Timeout: time.Minute})
 		}},
 	}...)
 }

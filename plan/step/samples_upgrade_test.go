@@ -152,7 +152,7 @@ func TestSettledIgnores(t *testing.T) {
 	s := step.Settled{As: admin, Except: []string{"ReplicaSet shop/before"}}
 	done(t, w, s, true)
 	s.Except = nil
-	if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: shop/before-1" {
+	if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: shop/before-1 on w-1" {
 		t.Error(err)
 	}
 }

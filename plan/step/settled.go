@@ -3,6 +3,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -52,7 +53,7 @@ func (s Settled) Done(ctx context.Context, h *host.Host) (bool, error) {
 	}
 	for _, p := range list.Items {
 		if p.Unsettled() && !slices.Contains(s.Except, p.Workload()) {
-			waiting = append(waiting, p.String())
+			waiting = append(waiting, p.String()+" on "+cmp.Or(p.Spec.NodeName, "no node"))
 		}
 	}
 	if len(waiting) == 0 {
