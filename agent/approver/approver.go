@@ -6,8 +6,8 @@
 // because it cannot know which names a host may claim. muster does: it wrote each
 // host's name, other names and addresses into the ConfigMap kube-system/muster-hosts when the
 // host joined. A request is approved if a node requests a certificate for itself,
-// for exactly those names, and for serving only. Any other is left pending for an
-// administrator.
+// for exactly those names, and for serving only. One for the addresses of another machine is
+// denied, and any other is left pending for an administrator.
 package approver
 
 import (
@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -193,18 +194,22 @@ func (a *Approver) judge(ctx context.Context, c csr, r *refusals, known func() (
 	if err != nil {
 		return fmt.Errorf("read the hosts' addresses: %w", err)
 	}
-	if err := Check(c.Spec.Username, c.Spec.Groups, c.Spec.Usages, c.Spec.Request, hosts); err != nil {
+	verdict, message := "Approved", "the node requests its own names, as listed in the inventory"
+	switch err := Check(c.Spec.Username, c.Spec.Groups, c.Spec.Usages, c.Spec.Request, hosts); {
+	case errors.Is(err, errOtherMachine):
+		verdict, message = "Denied", err.Error()
+	case err != nil:
 		r.log(c, err)
 		return errRefused
 	}
-	err = a.approve(ctx, c)
+	err = a.decide(ctx, c, verdict, message)
 	if host.IsConflict(err) {
 		return errRefused // another approver or an administrator has changed it first
 	}
 	if err != nil {
-		return fmt.Errorf("approve %s of %s: %w", c.Metadata.Name, c.Spec.Username, err)
+		return fmt.Errorf("answer %s of %s: %w", c.Metadata.Name, c.Spec.Username, err)
 	}
-	a.Logf("approved %s of %s", c.Metadata.Name, c.Spec.Username)
+	a.Logf("%s %s of %s: %s", strings.ToLower(verdict), c.Metadata.Name, c.Spec.Username, message)
 	return nil
 }
 
@@ -218,11 +223,11 @@ func (a *Approver) hosts(ctx context.Context) (map[string]string, error) {
 	return config.Data, err
 }
 
-// approve adds the Approved condition through the approval sub-resource. It
+// decide adds the condition Approved or Denied through the approval sub-resource. It
 // sends the object that was judged, with its uid and resourceVersion: the API
 // server returns a conflict if another object has the name by now, or if this one
 // was changed (k8s.io/apiserver/pkg/registry/generic/registry, Update).
-func (a *Approver) approve(ctx context.Context, c csr) error {
+func (a *Approver) decide(ctx context.Context, c csr, verdict, message string) error {
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(c.object, &object); err != nil {
 		return err
@@ -234,8 +239,7 @@ func (a *Approver) approve(ctx context.Context, c csr) error {
 	object["apiVersion"], object["kind"] = json.RawMessage(`"certificates.k8s.io/v1"`), json.RawMessage(`"CertificateSigningRequest"`)
 	var err error
 	object["status"], err = json.Marshal(map[string][]map[string]string{"conditions": {{
-		"type": "Approved", "status": "True", "reason": "MusterApproved",
-		"message": "the node requests its own names, as listed in the inventory",
+		"type": verdict, "status": "True", "reason": "Muster" + verdict, "message": message,
 	}}})
 	if err != nil {
 		return err
@@ -262,6 +266,11 @@ func identified(metadata []byte) error {
 	}
 	return nil
 }
+
+// errOtherMachine means that a request has addresses, and none of the node's. A kubelet takes those of
+// its first request from the Node, which has the former machine's after a restore. It waits 15 minutes for
+// an answer (client-go's certificate manager), and requests its own addresses at once after a denial.
+var errOtherMachine = errors.New("it is for another machine")
 
 // servingUsages are those that a kubelet requests (client-go's certificate
 // manager: key encipherment only for RSA keys).
@@ -312,10 +321,16 @@ func checkNames(r *x509.CertificateRequest, user, node string, addresses []strin
 			return fmt.Errorf("DNS name %s is not the node's", name)
 		}
 	}
+	own := func(ip net.IP) bool { return slices.Contains(addresses, ip.String()) }
 	for _, ip := range r.IPAddresses {
-		if !slices.Contains(addresses, ip.String()) {
-			return fmt.Errorf("address %s is not the node's (%s)", ip, strings.Join(addresses, ", "))
+		if own(ip) {
+			continue
 		}
+		err := fmt.Errorf("address %s is not the node's (%s)", ip, strings.Join(addresses, ", "))
+		if !slices.ContainsFunc(r.IPAddresses, own) {
+			err = fmt.Errorf("%w: %w", errOtherMachine, err)
+		}
+		return err
 	}
 	return nil
 }

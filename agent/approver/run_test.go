@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -84,13 +85,15 @@ func (s *server) set(change func()) {
 	change()
 }
 
-// approved reports whether a request was approved, and how often.
-func (s *server) approved(name string) bool {
+func (s *server) approved(name string) bool { return s.has(name, "Approved") }
+
+// has reports whether a request has one condition, of the given type.
+func (s *server) has(name, condition string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := s.objects[name]["status"].(map[string]any)
 	conditions, _ := status["conditions"].([]any)
-	return len(conditions) == 1 && conditions[0].(map[string]any)["type"] == "Approved"
+	return len(conditions) == 1 && conditions[0].(map[string]any)["type"] == condition
 }
 
 func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
@@ -242,6 +245,17 @@ func (s *server) listed() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lists
+}
+
+// The kubelet of a restored Node asks again only after an answer.
+func TestRunDeniesTheFormerAddress(t *testing.T) {
+	s := newServer(t)
+	former := net.ParseIP("10.0.0.99")
+	s.submit("more", asks(t, func(r *x509.CertificateRequest) { r.IPAddresses = append(r.IPAddresses, former) }))
+	s.submit("former", asks(t, func(r *x509.CertificateRequest) { r.IPAddresses = []net.IP{former} }))
+	said := start(t, s)
+	eventually(t, "the denial", func() bool { return s.has("former", "Denied") })
+	eventually(t, "an administrator can approve more addresses", func() bool { return said.count("more of "+user+" is left pending") == 1 })
 }
 
 func TestRunApproves(t *testing.T) {
