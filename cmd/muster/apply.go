@@ -212,13 +212,13 @@ func (s *session) upgradeEtcd(ctx context.Context, have cluster.State) (plan.Rep
 // announce prints what an upgrade does, and what it interrupts.
 func (s *session) announce(have cluster.State, g cluster.Goal) error {
 	if text := s.AnnounceEtcd(have, g); text != "" {
-		fmt.Fprintln(s.err, strings.Join(fold(text, width), "\n")) //nolint:errcheck // progress that is not read is no fault
+		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
 	}
 	text, findings := s.Announce(have, g)
 	if text == "" {
 		return nil
 	}
-	fmt.Fprintln(s.err, strings.Join(fold(text, width), "\n")) //nolint:errcheck // progress that is not read is no fault
+	fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
 	if len(findings) == 0 {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,16 +91,15 @@ func wayBack(inv inventory.Inventory, file string, all []cluster.Backup, now tim
 	if file != usualInventory() {
 		flag = " -f " + quoted(file)
 	}
-	text := func(line string) string { return strings.Join(fold(line, width), "\n") + "\n" } // only commands are indented
 	set := fmt.Sprintf("  set `kubernetes: %s` in %s\n", inv.Kubernetes, file)
 	b, found := cluster.NewestFor(inv, all)
 	if !found {
-		return text(fmt.Sprintf("No control plane has listed a backup that %s can read. If you have downloaded one before the upgrade was accepted, or a place of `backup.copies` has one:", inv.Kubernetes)) +
-			set + "  muster restore" + flag + " FILE"
+		return paragraph(fmt.Sprintf("No control plane has listed a backup that %s can read. If you have downloaded one before the upgrade was accepted, or a place of `backup.copies` has one:", inv.Kubernetes)) +
+			"\n" + set + "  muster restore" + flag + " FILE"
 	}
-	return text(fmt.Sprintf("The last backup that %s can read is on %s, of %s, %s ago. What was written since then is lost; the restore asks before it begins:",
+	return paragraph(fmt.Sprintf("The last backup that %s can read is on %s, of %s, %s ago. What was written since then is lost; the restore asks before it begins:",
 		inv.Kubernetes, b.On, b.Created.Local().Format("2006-01-02 15:04"), ago(now.Sub(b.Created)))) +
-		"  muster backup download" + flag + " " + b.Backup.Name + "\n" + set + "  muster restore" + flag + " " + b.Backup.Name
+		"\n  muster backup download" + flag + " " + b.Backup.Name + "\n" + set + "  muster restore" + flag + " " + b.Backup.Name
 }
 
 // downgradeEtcd returns the members to the muster-etcd of a former bundle. muster-node is that of the

@@ -151,7 +151,7 @@ func explainArguments(c *cobra.Command) {
 func foldHelp(c *cobra.Command) {
 	paragraphs := strings.Split(c.Long, "\n\n")
 	for i, p := range paragraphs {
-		paragraphs[i] = strings.Join(fold(strings.ReplaceAll(p, "\n", " "), width), "\n")
+		paragraphs[i] = paragraph(strings.ReplaceAll(p, "\n", " "))
 	}
 	c.Long = strings.Join(paragraphs, "\n\n")
 	for _, sub := range c.Commands() {

@@ -135,6 +135,9 @@ func wrap(indent, line string) string {
 	return lines.String()
 }
 
+// paragraph breaks a text into lines that a terminal shows whole, without an indent or a last newline.
+func paragraph(text string) string { return strings.Join(fold(text, width), "\n") }
+
 // fold breaks a line between words.
 func fold(line string, width int) []string {
 	parts := strings.Split(text.WrapSoft(line, width), "\n")
