@@ -99,6 +99,18 @@ func (c Cluster) Artifact(name string) (bundle.Artifact, error) {
 // ControlPlanes are the hosts with an API server and the CA keys, by name.
 func (c Cluster) ControlPlanes() []inventory.Host { return c.WithRole(inventory.ControlPlane) }
 
+// UpgradeBackup returns the step with which an upgrade begins, and its host: the first control plane
+// that creates backups. ok is false if none does. A backup of the last hour is enough, so that a run
+// that was interrupted continues without another one.
+func (c Cluster) UpgradeBackup() (on string, s step.Backup, ok bool) {
+	for _, h := range c.ControlPlanes() {
+		if len(c.Facts[h.Name].BackupRecipients) > 0 {
+			return h.Name, step.Backup{Within: time.Hour}, true
+		}
+	}
+	return "", step.Backup{}, false
+}
+
 // ControlPlane returns the control plane on which tasks run that need only the API, and
 // from which others copy the CA keys: one that runs already, or the first of a new
 // cluster.

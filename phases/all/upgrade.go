@@ -175,11 +175,8 @@ func (u Upgrade) gate(c phases.Cluster, stage string) plan.Task {
 			t.Steps = append(t.Steps, step.Cordon{As: c.AsAdmin(), Node: h.Name, Temporary: true})
 		}
 	}
-	for _, h := range c.ControlPlanes() {
-		if len(c.Facts[h.Name].BackupRecipients) > 0 {
-			t.Host, t.Steps = h.Name, append(t.Steps, step.Backup{Within: etcd.BackupAge})
-			break
-		}
+	if on, create, ok := c.UpgradeBackup(); ok {
+		t.Host, t.Steps = on, append(t.Steps, create)
 	}
 	return t
 }

@@ -28,10 +28,6 @@ type Change struct {
 	Newer     []string
 }
 
-// BackupAge is how old the backup may be that an upgrade begins with: a run that was interrupted
-// continues without another one.
-const BackupAge = time.Hour
-
 // Plan uploads the program, creates a backup, and restarts the members: those that are down
 // together, as each may need the others for a quorum, and then one after the other.
 func (g Change) Plan(c phases.Cluster) (plan.Plan, error) {
@@ -75,10 +71,8 @@ func then(p plan.Plan, tasks ...plan.Task) plan.Plan {
 
 // backup returns no task in a cluster without backups.
 func (g Change) backup(c phases.Cluster) []plan.Task {
-	for _, h := range c.ControlPlanes() {
-		if g.Backup && len(c.Facts[h.Name].BackupRecipients) > 0 {
-			return []plan.Task{{Host: h.Name, Phase: ChangePhase, Part: "backup", Steps: step.List{step.Backup{Within: BackupAge}}}}
-		}
+	if on, create, ok := c.UpgradeBackup(); ok && g.Backup {
+		return []plan.Task{{Host: on, Phase: ChangePhase, Part: "backup", Steps: step.List{create}}}
 	}
 	return nil
 }
