@@ -187,7 +187,7 @@ func (c *Cluster) Unfinished(s State, g Goal) error {
 	if !ok || converge.Older {
 		return nil
 	}
-	if u, _, err := converge.upgrade(c, s); err != nil || u == nil || u.Older {
+	if u, _, err := converge.upgrade(c, s); err != nil || u == nil {
 		return nil
 	}
 	return fmt.Errorf("the upgrade to Kubernetes %s is not complete: `muster status` has the version of each host, `muster apply` continues, and `muster rollback` returns", c.Inventory.Kubernetes)

@@ -87,20 +87,13 @@ func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 	} else {
 		evidence = h.log(ctx, unit)
 	}
-	if f := first(ctx, []link{h.met(c, evidence)}); f != nil {
-		return *f
+	// A chain does not have all causes of its condition.
+	asking, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
+	if done, _ := c.Done(asking, on); !done { // the error of the step has the reason
+		return *found("not-met", fmt.Sprintf("the step still waits until %s", c), evidence...)
 	}
 	return *found("slow", fmt.Sprintf("everything works now, but it took longer than %s", c.Within()), evidence...)
-}
-
-// met checks a condition once more: a chain does not have all of its causes.
-func (h prober) met(c step.Condition, evidence []string) link {
-	return func(ctx context.Context) *Finding {
-		if done, _ := c.Done(ctx, h.Host); !done { // the error of the step has the reason
-			return found("not-met", fmt.Sprintf("the step still waits until %s", c), evidence...)
-		}
-		return nil
-	}
 }
 
 // Local checks what a host needs to run pods, without the API.
