@@ -70,6 +70,8 @@ func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 		chain, unit = h.rollout(c), templates.SchedulerService
 	case step.ObjectReady:
 		chain, unit = append(h.api(c.As), h.object(c)), templates.APIServerService
+	case step.Admitted:
+		chain, unit = append(h.api(c.Object.As), h.admitted(c)), templates.APIServerService
 	case step.VolumesDetached:
 		chain, unit = h.api(c.As), templates.ControllerManagerService // which detaches them
 	case step.Resolves:
@@ -134,6 +136,16 @@ func (h prober) object(c step.ObjectReady) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
 			return found("object-not-ready", fmt.Sprintf("%s is not %s: %v", c.Name, c.Condition, err))
+		}
+		return nil
+	}
+}
+
+// admitted checks that the API server accepts an object.
+func (h prober) admitted(c step.Admitted) link {
+	return func(ctx context.Context) *Finding {
+		if _, err := c.Done(ctx, h.Host); err != nil {
+			return found("object-refused", fmt.Sprintf("no object can be created in %s: %v", c.Object.Path, err))
 		}
 		return nil
 	}

@@ -124,6 +124,8 @@ var faults = FaultTable{
 		"correct what the failing checks name; for etcd see `journalctl -u etcd`"},
 	{"object-not-ready", "API server", "`kubectl top` reports that the Metrics API is not available, or requests for another API group fail",
 		"correct what the message names: the API server forwards such requests to pods in kube-system; `kubectl get pods -n kube-system` shows whether they run"},
+	{"object-refused", "API server", "Issuers and Certificates cannot be created: `failed calling webhook`",
+		"`kubectl get pods -n cert-manager` shows whether the webhook runs, and cainjector, which copies its CA; control planes have to reach its port 10250, also if there are NetworkPolicies"},
 	{"kubelet-proxy", "kubelet", "a node never appears in `kubectl get nodes`, and no log has an error",
 		"remove the proxy from DefaultEnvironment= in /etc/systemd/system.conf and of the kubelet's drop-ins, " +
 			"or name the cluster's addresses in NO_PROXY; then `systemctl daemon-reexec && systemctl restart kubelet`"},

@@ -66,6 +66,10 @@ func rows() []row {
 		{fault: "backup-fails", find: func(*world) *diagnose.Finding {
 			return diagnose.NoBackup("the latest backup is not complete", "copy to nas.example.org: i/o timeout")
 		}},
+		{fault: "object-refused", find: func(w *world) *diagnose.Finding {
+			w.API.Webhook = errors.New(`failed calling webhook "webhook.cert-manager.io": context deadline exceeded`)
+			return w.wait(step.Admitted{Object: step.Object{As: w.as, Path: "/apis/cert-manager.io/v1/namespaces/cert-manager/issuers", Name: "muster-probe"}})
+		}},
 		{fault: "object-not-ready", find: func(w *world) *diagnose.Finding {
 			const apis = "/apis/apiregistration.k8s.io/v1/apiservices"
 			w.API.Put(apis+"/v1beta1.metrics.k8s.io", `{"status": {"conditions": [{"type": "Available", "status": "False", "reason": "MissingEndpoints",

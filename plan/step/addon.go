@@ -146,6 +146,11 @@ func (a AddonPruned) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 	}
+	if slices.Contains(former, challengeKind) {
+		if err := releaseChallenges(ctx, h, a.As); err != nil {
+			return err
+		}
+	}
 	return recordAddon(ctx, h, a.As, a.Addon, stay)
 }
 

@@ -16,6 +16,7 @@ var kinds = map[string]reflect.Type{
 	"addon-objects":   reflect.TypeFor[AddonObjects](),
 	"addon-pruned":    reflect.TypeFor[AddonPruned](),
 	"addons-off":      reflect.TypeFor[AddonsOff](),
+	"admitted":        reflect.TypeFor[Admitted](),
 	"answers":         reflect.TypeFor[Answers](),
 	"aside":           reflect.TypeFor[Aside](),
 	"authority":       reflect.TypeFor[Authority](),

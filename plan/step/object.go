@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -30,6 +31,9 @@ type Object struct {
 	// YAML is one document. It may refer to CAs whose certificates this host has; see
 	// pki.CA.Reference.
 	YAML string
+	// File is the path of a file on the host with the document, instead of YAML: for one that is
+	// in the bundle, which an earlier step installs.
+	File string `json:",omitempty"`
 	// Manager is the field manager; empty means FieldManager. If several steps apply parts
 	// of the same object, each needs a different one.
 	Manager string
@@ -47,6 +51,11 @@ func (o Object) url(query string) string {
 // Done compares the object with the result of a dry-run apply. So defaults, other
 // managers' fields and conversions do not count as differences.
 func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
+	if o.File != "" { // a check runs before it is installed
+		if _, err := os.Stat(h.Path(o.File)); errors.Is(err, fs.ErrNotExist) {
+			return false, nil
+		}
+	}
 	for range objectTries {
 		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.url("")})
 		if host.IsNotFound(err) {
@@ -93,8 +102,17 @@ func (o Object) Do(ctx context.Context, h *host.Host) error {
 	return err
 }
 
-func (o Object) apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
+// document returns what is sent to the API server.
+func (o Object) document(h *host.Host) ([]byte, error) {
+	if o.File != "" {
+		return os.ReadFile(h.Path(o.File))
+	}
 	text, err := pki.FillReferences(o.YAML, func(file string) ([]byte, error) { return os.ReadFile(h.Path(inPKI(file))) })
+	return []byte(text), err
+}
+
+func (o Object) apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
+	text, err := o.document(h)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +120,7 @@ func (o Object) apply(ctx context.Context, h *host.Host, query string) ([]byte, 
 		Method:      http.MethodPatch,
 		Path:        o.url("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + "&force=true" + query),
 		ContentType: "application/apply-patch+yaml",
-		Body:        []byte(text),
+		Body:        text,
 	})
 }
 

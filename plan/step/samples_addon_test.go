@@ -4,12 +4,14 @@ package step_test
 
 import (
 	"context"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/plan/step/steptest"
@@ -63,6 +65,16 @@ func addonSamples() []sample {
 		},
 		tlsSecretSample(),
 		{
+			kind: "admitted",
+			make: func(w world) step.Step {
+				noWebhook(w)
+				return step.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}, Timeout: time.Minute}
+			},
+			fulfil:  func(w world) { w.API.Webhook = nil },
+			corrupt: map[string]func(world){"no webhook": noWebhook},
+			silence: silentAPI,
+		},
+		{
 			kind: "retired",
 			make: func(w world) step.Step {
 				startApp(w)
@@ -84,6 +96,10 @@ func addonSamples() []sample {
 			silence: func(w world) { w.API.Put(apiServices+"/v1beta1.metrics.k8s.io", `{`) },
 		},
 	}
+}
+
+func noWebhook(w world) {
+	w.API.Webhook = &host.StatusError{Code: http.StatusInternalServerError, Message: "failed calling webhook"}
 }
 
 func tlsSecretSample() sample {
@@ -195,5 +211,42 @@ func TestAddressesAreFreed(t *testing.T) {
 	must(w, step.AddonPruned{As: admin, Addon: "metallb"}.Do(t.Context(), w.Host))
 	if got := addresses(); !slices.Equal(got, []string{"other"}) {
 		t.Errorf("switched off, %q have addresses", got)
+	}
+}
+
+func TestAdmittedStoresNothing(t *testing.T) {
+	w := steptest.New(t)
+	done(t, w, step.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}}, true)
+	if o := w.API.Object(configMaps + "/probe"); o != nil {
+		t.Errorf("stored: %v", o)
+	}
+}
+
+// `muster plan` checks the object without the file, on a control plane that has joined.
+func TestObjectFromFile(t *testing.T) {
+	w := steptest.New(t)
+	o := step.Object{As: admin, Path: configMaps, Name: "kind", File: "/var/lib/muster/kinds/kind.yaml"}
+	w.API.Add(configMaps+"/kind", "kind: ConfigMap")
+	done(t, w, o, false)
+	for _, version := range []string{"old", "new"} {
+		w.Write(o.File, 0o644, "kind: ConfigMap\ndata: {version: "+version+"}\n")
+		done(t, w, o, false)
+		must(w, o.Do(t.Context(), w.Host))
+		done(t, w, o, true)
+	}
+}
+
+// A Challenge that is open would keep its definition from being deleted.
+func TestChallengesAreReleased(t *testing.T) {
+	w := steptest.New(t)
+	const challenge = "/apis/acme.cert-manager.io/v1/namespaces/shop/challenges/web"
+	haveAddon(w, "cert-manager", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/challenges.acme.cert-manager.io", configMaps+"/old")
+	w.API.Add(challenge, "metadata: {finalizers: [acme.cert-manager.io/finalizer]}")
+	w.API.Put("/apis/acme.cert-manager.io/v1/challenges", `{"items": [{"metadata": {"namespace": "shop", "name": "web"}}]}`)
+	for _, deleteData := range []bool{false, true} {
+		must(w, step.AddonPruned{As: admin, Addon: "cert-manager", DeleteData: deleteData}.Do(t.Context(), w.Host))
+		if meta, _ := w.API.Object(challenge)["metadata"].(map[string]any); (meta["finalizers"] == nil) != deleteData {
+			t.Errorf("delete data %t: %v", deleteData, meta)
+		}
 	}
 }

@@ -28,6 +28,8 @@ import (
 type API struct {
 	// Fail, if set, is the answer to every call.
 	Fail error
+	// Webhook, if set, is the answer to every apply, as from an admission webhook.
+	Webhook error
 	// Writes counts the calls that changed something.
 	Writes int
 	// Evictions counts the evictions that were asked for.
@@ -198,6 +200,9 @@ func mergePatch(target, patch map[string]any) map[string]any {
 }
 
 func (a *API) apply(target *url.URL, body []byte) ([]byte, error) {
+	if a.Webhook != nil {
+		return nil, a.Webhook
+	}
 	query := target.Query()
 	manager := query.Get("fieldManager")
 	if manager == "" || query.Get("force") != "true" {
