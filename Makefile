@@ -61,6 +61,7 @@ oracle: ## the proxier against kube-proxy's tests, configuration against the API
 	cd templates/oracle && $(GO) test -mod=mod ./...
 	cd bundle/modules/containerd && $(GO) test .
 	cd bundle/modules/distribution && $(GO) test .
+	cd bundle/modules/cert-manager && $(GO) test .
 	for m in bundle/modules/kubernetes-*; do (cd $$m && $(GO) test github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
 
 # Prometheus takes minutes to compile.
