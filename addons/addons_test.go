@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -250,6 +251,10 @@ func typed(t *testing.T, o addons.Object) metav1.Object {
 		return &rbacv1.RoleBinding{}
 	case "storage.k8s.io/v1 StorageClass":
 		return &storagev1.StorageClass{}
+	case "admissionregistration.k8s.io/v1 MutatingWebhookConfiguration":
+		return &admissionv1.MutatingWebhookConfiguration{}
+	case "admissionregistration.k8s.io/v1 ValidatingWebhookConfiguration":
+		return &admissionv1.ValidatingWebhookConfiguration{}
 	case "apiregistration.k8s.io/v1 APIService":
 		return &apiService{}
 	default:

@@ -74,7 +74,7 @@ func TestAlertsAreDocumented(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(find[*corev1.ConfigMap](t, installed(t, catalogue.Monitoring, nil)).Data["rules.yaml"]), &rules); err != nil {
 		t.Fatal(err)
 	}
-	places := strings.NewReplacer("{{ $labels.node }}", "HOST", "{{ $labels.instance }}", "HOST", "{{ $labels.namespace }}", "NAMESPACE", "{{ $labels.pod }}", "POD", "{{ $labels.persistentvolumeclaim }}", "NAME")
+	places := strings.NewReplacer("{{ $labels.node }}", "HOST", "{{ $labels.instance }}", "HOST", "{{ $labels.namespace }}", "NAMESPACE", "{{ $labels.pod }}", "POD", "{{ $labels.persistentvolumeclaim }}", "NAME", "{{ $labels.name }}", "NAME")
 	alerts := 0
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {

@@ -55,6 +55,12 @@ func (i Input) Labels(name string) (map[string]string, error) {
 	return catalogue.Labels(values), err
 }
 
+// Has reports whether the inventory has switched on another add-on.
+func (i Input) Has(addon string) bool {
+	_, on := i.Inventory.Addon(addon)
+	return on
+}
+
 // Replicas returns how many pods a Deployment has that runs on control planes only: two, or one
 // if there is no second host for it.
 func (i Input) Replicas() int { return min(2, len(i.Inventory.WithRole(inventory.ControlPlane))) }

@@ -9,7 +9,7 @@ type Kind string
 
 // The kinds of artifacts.
 const (
-	// Binary is one or more programs, to be installed under their names.
+	// Binary is one or more programs or other files, to be installed under their names.
 	Binary Kind = "binary"
 	// Image is one container image, as a tar for `ctr images import`.
 	Image Kind = "image"

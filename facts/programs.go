@@ -20,7 +20,7 @@ import (
 // imagePrograms returns the programs that muster installs in images. They are found where they
 // run: containerd also keeps images that no pod uses any more.
 func imagePrograms() []string {
-	return append(catalogue.Artifacts(catalogue.Names()...), "coredns")
+	return append(catalogue.Images(catalogue.Names()...), "coredns")
 }
 
 // GoPrograms returns the Go programs that muster has installed on a host, and those of its

@@ -302,6 +302,7 @@ var collections = map[string]string{
 	"Namespace": "namespaces", "DaemonSet": "daemonsets", "RuntimeClass": "runtimeclasses", "APIService": "apiservices",
 	"CustomResourceDefinition": "customresourcedefinitions", "PersistentVolumeClaim": "persistentvolumeclaims",
 	"StorageClass": "storageclasses", "IngressClass": "ingressclasses", "GatewayClass": "gatewayclasses",
+	"MutatingWebhookConfiguration": "mutatingwebhookconfigurations", "ValidatingWebhookConfiguration": "validatingwebhookconfigurations",
 	"IPAddressPool": "ipaddresspools", "L2Advertisement": "l2advertisements", "BGPPeer": "bgppeers", "BGPAdvertisement": "bgpadvertisements",
 }
 

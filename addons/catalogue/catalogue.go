@@ -26,6 +26,12 @@ type Addon struct {
 	// Images are those that its pods use.
 	Images  []Image
 	Options []Option
+	// Kinds is the artifact of the bundle with its CustomResourceDefinitions, each in a file
+	// GROUP_PLURAL.yaml, as controller-gen names them; empty: its manifests have all objects.
+	Kinds string
+	// Probe is an object that the API server accepts only while the add-on's webhook works; without
+	// a webhook it is empty.
+	Probe Probe
 	// Directories is the option with directories for data on all nodes; empty: it has none. Only
 	// a reset of the host deletes them.
 	Directories string
@@ -40,6 +46,12 @@ type Addon struct {
 	// Clients are programs in kube-system that authenticate with a certificate of the same CA. It
 	// is in the Secret CLIENT-client-tls.
 	Clients []string
+}
+
+// Probe is an object that is only created in a dry run.
+type Probe struct {
+	Collection string // path in the API
+	Name, YAML string
 }
 
 // Image is an image of an add-on.
@@ -71,6 +83,7 @@ type Option struct {
 // All returns the add-ons, sorted by name.
 func All() []Addon {
 	return []Addon{
+		certManager(),
 		{
 			Name: Ingress, About: "Ingresses and the Gateway API, on ports 80 and 443 of the nodes",
 			Images: []Image{{"traefik", Nodes}},
@@ -156,8 +169,19 @@ func Names() []string {
 	return names
 }
 
-// Artifacts returns the artifacts of the images of some add-ons, each once.
+// Artifacts returns all artifacts of some add-ons: those of Images, and those with their kinds.
 func Artifacts(names ...string) []string {
+	artifacts := Images(names...)
+	for _, name := range names {
+		if a, _ := Find(name); a.Kinds != "" {
+			artifacts = append(artifacts, a.Kinds)
+		}
+	}
+	return artifacts
+}
+
+// Images returns the artifacts of the images of some add-ons, each once.
+func Images(names ...string) []string {
 	var artifacts []string
 	for _, name := range names {
 		a, _ := Find(name)

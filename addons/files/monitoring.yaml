@@ -158,7 +158,7 @@ data:
         action: keep
 {{- end}}
 
-    # Both find pods in the same way.
+    # These find pods in the same way.
     - job_name: coredns
       kubernetes_sd_configs: &pods [{role: pod}]
       relabel_configs:
@@ -170,6 +170,13 @@ data:
       - source_labels: [__name__]
         regex: coredns_(dns_(requests|responses)_total|dns_request_duration_seconds_.*|cache_(hits|misses)_total|panics_total)|process_.*
         action: keep
+    - job_name: cert-manager
+      kubernetes_sd_configs: *pods
+      relabel_configs:
+      - source_labels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_k8s_app, __meta_kubernetes_pod_container_port_number]
+        regex: cert-manager;cert-manager;9402
+        action: keep
+      - *pod
     # Pods of users with the annotation prometheus.io/scrape: "true".
     - job_name: pods
       kubernetes_sd_configs: *pods

@@ -175,6 +175,26 @@ groups:
       summary: "muster-renew cannot renew certificates of {{ $labels.instance }}."
       next: "muster certs status {{ $labels.instance }}"
 
+- name: cert-manager
+  rules:
+  - alert: CertManagerNotReady
+    expr: max by (namespace, name) (certmanager_certificate_ready_status{condition="True"}) == 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "The Certificate {{ $labels.namespace }}/{{ $labels.name }} was not issued, or has expired."
+      next: "kubectl -n {{ $labels.namespace }} describe certificate {{ $labels.name }}"
+  # A Certificate stays ready until it expires. One that was never issued has 0 as both times.
+  - alert: CertManagerNotRenewed
+    expr: >-
+      max by (namespace, name) (certmanager_certificate_expiration_timestamp_seconds - time() > 0
+      and certmanager_certificate_renewal_timestamp_seconds > 0 < time())
+    for: 30m
+    labels: {severity: critical}
+    annotations:
+      summary: "The Certificate {{ $labels.namespace }}/{{ $labels.name }} was not renewed, and expires in {{ $value | humanizeDuration }}."
+      next: "kubectl -n {{ $labels.namespace }} describe certificate {{ $labels.name }}"
+
 - name: backups
   rules:
   - alert: BackupFails

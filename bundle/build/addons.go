@@ -7,9 +7,12 @@ import "github.com/muster-project/muster/bundle"
 // allAddons selects every add-on in Options.Addons.
 const allAddons = "all"
 
-// addons returns the recipes for the images of the add-ons in package addons/catalogue.
+// addons returns the recipes for the artifacts of the add-ons in package addons/catalogue.
 func addons() []recipe {
 	return []recipe{
+		certManager("cert-manager", "."),
+		certManager("cert-manager-solver", "./solver"),
+		certManagerKinds(),
 		ownProgram("distribution", distributionVersion, "github.com/distribution/distribution/v3"),
 		localPath(),
 		metalLB("controller"),
@@ -23,6 +26,28 @@ func addons() []recipe {
 		traefik(),
 		victoriaLogs("victoria-logs", "receiver"),
 		vlagent(),
+	}
+}
+
+// cert-manager's module, and the one that pins it.
+const certManagerModule, certManagerDir = "github.com/cert-manager/cert-manager", "bundle/modules/cert-manager"
+
+// certManager returns the recipe for one of muster's two programs on cert-manager's packages.
+func certManager(name, pkg string) recipe {
+	r := addonImage(name, certManagerVersion, certManagerModule, pkg, certManagerModule+"/pkg/util.AppVersion")
+	build, _ := r.makers[0].(goBuild)
+	build.dir = certManagerDir
+	r.makers[0] = build
+	return r
+}
+
+// certManagerKinds has its CustomResourceDefinitions, which are a megabyte.
+func certManagerKinds() recipe {
+	return recipe{
+		name: "cert-manager-kinds", version: certManagerVersion, group: bundle.Addon, license: "Apache-2.0",
+		module:  certManagerModule + "@v" + certManagerVersion,
+		makers:  []maker{moduleFiles{moduleTree{dir: certManagerDir, module: certManagerModule, path: "deploy/crds/*.yaml"}}},
+		diskMiB: 50,
 	}
 }
 

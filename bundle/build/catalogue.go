@@ -22,6 +22,7 @@ const (
 	pauseVersion      = "3.10"
 
 	alertmanagerVersion     = "0.31.1"
+	certManagerVersion      = "1.21.3"
 	distributionVersion     = "3.1.3"
 	kubeStateMetricsVersion = "2.20.0"
 	localPathVersion        = "0.0.37"

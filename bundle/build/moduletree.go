@@ -4,6 +4,7 @@ package build
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -50,4 +51,24 @@ func (m moduleTree) make(ctx context.Context, w *workshop, dir string) error {
 		}
 		return copyFile(path, to)
 	})
+}
+
+// moduleFiles copies the files of a Go module that match path, a pattern of path.Match.
+type moduleFiles struct{ moduleTree }
+
+func (m moduleFiles) make(ctx context.Context, w *workshop, dir string) error {
+	module, err := w.moduleDir(ctx, filepath.Join(w.source, m.dir), m.module)
+	if err != nil {
+		return err
+	}
+	files, err := fs.Glob(os.DirFS(module), m.path)
+	if err != nil || len(files) == 0 {
+		return errors.Join(fmt.Errorf("module %s has no files %s: correct the recipe", m.module, m.path), err)
+	}
+	for _, file := range files {
+		if err := copyFile(filepath.Join(module, file), filepath.Join(dir, filepath.Base(file))); err != nil {
+			return err
+		}
+	}
+	return nil
 }

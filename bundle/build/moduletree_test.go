@@ -32,6 +32,24 @@ func TestModuleTree(t *testing.T) {
 	}
 }
 
+func TestModuleFiles(t *testing.T) {
+	w, err := newWorkshop(t.Context(), newYard(t).options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, m := t.TempDir(), moduleFiles{moduleTree{dir: "bundle/modules/page", module: "example.org/upstream", path: "site/js/*.js"}}
+	if err := m.make(t.Context(), w, dir); err != nil {
+		t.Fatal(err)
+	}
+	if files, err := fs.Glob(os.DirFS(dir), "*"); err != nil || !slices.Equal(files, []string{"main.js"}) {
+		t.Errorf("got %q, %v", files, err)
+	}
+	m.path = "moved/*.js"
+	if err := m.make(t.Context(), w, t.TempDir()); err == nil {
+		t.Error("no file matches: no error")
+	}
+}
+
 // Without a line in go.sum, any content would be accepted.
 func TestModuleTreesArePinned(t *testing.T) {
 	for _, r := range recipesOfAll() {

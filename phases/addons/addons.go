@@ -4,7 +4,8 @@
 // an add-on no longer has is deleted, and so is all of one that is switched off.
 //
 // On hosts it owns muster-network-policies.service, and the directories of volumes and logs, which
-// are /var/lib/muster-volumes and /var/lib/muster-logs unless the inventory has others.
+// are /var/lib/muster-volumes and /var/lib/muster-logs unless the inventory has others. On control
+// planes it owns /var/lib/muster/kinds.
 package addons
 
 import (
@@ -38,7 +39,7 @@ func (Phase) Name() string { return "addons" }
 // About is the help text.
 func (Phase) About() string { return "run the add-ons of the inventory, and remove others" }
 
-// Missing returns an error if the bundle lacks an image of an add-on for all architectures.
+// Missing returns an error if the bundle lacks an artifact of an add-on for all architectures.
 func Missing(inv inventory.Inventory, b phases.Artifacts) error {
 	var names []string
 	for _, a := range inv.Addons {
@@ -72,7 +73,11 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		if steps := append(directories(c), images...); len(steps) > 0 {
+		files, err := kindFiles(c, h)
+		if err != nil {
+			return nil, err
+		}
+		if steps := slices.Concat(directories(c), images, files); len(steps) > 0 {
 			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "image", Steps: steps, Needs: []plan.ID{runtime.Task(h.Name)}})
 		}
 		held, err := p.hold(c, h)
@@ -186,7 +191,7 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 		return nil, err
 	}
 	in := addons.Input{Inventory: c.Inventory, Images: make(map[string]string), ServiceIPs: ips}
-	for _, artifact := range catalogue.Artifacts(name) {
+	for _, artifact := range catalogue.Images(name) {
 		a, err := c.On(c.ControlPlane()).Artifact(artifact)
 		if err != nil {
 			return nil, err
@@ -201,11 +206,15 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
+	definitions, err := kinds(c, name)
+	if err != nil {
+		return nil, err
+	}
 	var certificates step.List
 	for _, s := range secrets(c, name, ips) {
 		certificates = append(certificates, s)
 	}
-	return managed(c, name, append(certificates, objects...)), nil
+	return managed(c, name, slices.Concat(certificates, definitions, objects)), nil
 }
 
 // timeout is how long the pods of an add-on may take to be ready.
@@ -236,6 +245,10 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 				steps = append(steps, step.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Established", Timeout: timeout})
 			}
 		}
+	}
+	if known, _ := catalogue.Find(addon); known.Probe.Name != "" {
+		probe := step.Object{As: as, Path: known.Probe.Collection, Name: known.Probe.Name, YAML: known.Probe.YAML}
+		waits = append(waits, step.Admitted{Object: probe, Timeout: timeout})
 	}
 	return slices.Concat(step.List{step.AddonObjects{As: as, Addon: addon, Objects: paths}}, steps, waits, step.List{step.AddonPruned{As: as, Addon: addon, Objects: paths}})
 }

@@ -40,7 +40,11 @@ func apply(t *testing.T, w *steptest.World, tasks []plan.Task) []string {
 		for _, s := range task.Steps {
 			_, waits := s.(step.Condition)
 			_, uploads := s.(step.Image)
-			if waits || uploads {
+			file, installs := s.(step.Install)
+			if installs { // the bundle of tests has no content
+				w.Write(file.Path, file.Mode, "kind: CustomResourceDefinition")
+			}
+			if waits || uploads || installs {
 				continue
 			}
 			done, err := s.Done(t.Context(), w.Host)
@@ -167,5 +171,33 @@ func TestMissing(t *testing.T) {
 	delete(b, "metrics-server")
 	if err := addons.Missing(c.Inventory, b); err == nil || !strings.Contains(err.Error(), "the bundle has no metrics-server: run `muster bundle build --addons metrics-server`") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Each control plane has the files of the kinds. The webhooks are created last, so that they are
+// deleted first, and the add-on is done when they admit an Issuer.
+func TestCertManager(t *testing.T) {
+	var files, order []string
+	for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), "addons: [cert-manager]")...)) {
+		for _, s := range task.Steps {
+			switch s := s.(type) {
+			case step.Install:
+				files = append(files, task.Host+":"+s.Path)
+			case step.Object:
+				if s.File != "" && !slices.Contains(files, task.Host+":"+s.File) {
+					t.Errorf("%s lacks %s", task.Host, s.File)
+				}
+				order = append(order, path.Base(s.Path)+"/"+s.Name)
+			case step.Admitted:
+				order = append(order, "admitted")
+			}
+		}
+	}
+	if len(files) != 2 || order[0] != "customresourcedefinitions/challenges.acme.cert-manager.io" {
+		t.Errorf("files %q, objects %q", files, order)
+	}
+	want := []string{"mutatingwebhookconfigurations/cert-manager-webhook", "validatingwebhookconfigurations/cert-manager-webhook", "admitted"}
+	if got := order[len(order)-3:]; !slices.Equal(got, want) {
+		t.Errorf("it ends with %q", got)
 	}
 }

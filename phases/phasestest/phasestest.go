@@ -46,7 +46,8 @@ func Built() Bundle {
 	}
 	b.add("cni-plugins", "bridge", "host-local", "loopback", "portmap")
 	b.add("flannel", "flanneld", "flannel")
-	for _, image := range append(catalogue.Artifacts(catalogue.Names()...), "pause", "coredns", "agnhost") {
+	b.add("cert-manager-kinds", "acme.cert-manager.io_challenges.yaml", "cert-manager.io_issuers.yaml")
+	for _, image := range append(catalogue.Images(catalogue.Names()...), "pause", "coredns", "agnhost") {
 		b.add(image, image+".tar")
 		a := b[image]
 		a.Kind, a.Ref = bundle.Image, "muster.local/"+image+":1.0.0"

@@ -149,6 +149,15 @@ func alerts() []alert {
 			labels: "severity=warning namespace=shop pod=web", summary: "The pod shop/web does not start.", next: "kubectl -n shop describe pod web",
 		},
 		{
+			name: "CertManagerNotReady", fires: []string{`certmanager_certificate_ready_status{namespace="shop",name="web",condition="True"} 0x60`},
+			silent: []string{`certmanager_certificate_ready_status{namespace="shop",name="web",condition="True"} 1x60`, `certmanager_certificate_ready_status{namespace="shop",name="web",condition="False"} 0x60`},
+			labels: "severity=warning namespace=shop name=web", summary: "The Certificate shop/web was not issued, or has expired.", next: "kubectl -n shop describe certificate web",
+		},
+		{
+			name: "CertManagerNotRenewed", fires: renewal("60"), silent: renewal("4000"),
+			labels: "severity=critical namespace=shop name=web", summary: "The Certificate shop/web was not renewed, and expires in 1h 0m 0s.", next: "kubectl -n shop describe certificate web",
+		},
+		{
 			name: "PodPending", fires: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 1x60`}, silent: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 0x60`},
 			labels: "severity=warning namespace=shop pod=web", summary: "The pod shop/web waits for a node, a volume or an image.", next: "kubectl -n shop describe pod web",
 		},
@@ -218,6 +227,14 @@ func (a alert) test(series []string, fires bool) object {
 		at = "1h"
 	}
 	return object{"name": a.name, "interval": "1m", "input_series": in, "alert_rule_test": []object{{"eval_time": at, "alertname": a.name, "exp_alerts": expected}}}
+}
+
+// renewal is a Certificate that expires after two hours, and is to be renewed after some seconds.
+func renewal(seconds string) []string {
+	return []string{
+		`certmanager_certificate_expiration_timestamp_seconds{namespace="shop",name="web"} 7200x60`,
+		`certmanager_certificate_renewal_timestamp_seconds{namespace="shop",name="web"} ` + seconds + "x60",
+	}
 }
 
 // Prometheus accepts the configuration that the add-on writes.
