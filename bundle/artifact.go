@@ -23,6 +23,9 @@ const (
 	Test = "test"
 	// Addon is needed by clusters that have switched on an add-on; it is only built on demand.
 	Addon = "addon"
+	// Client is a program that people take out of the bundle, such as helm; it is only built on
+	// demand, and not installed on hosts.
+	Client = "client"
 	// Peer is software that muster is compared with; it is only built on demand.
 	Peer = "peer"
 )
@@ -32,7 +35,7 @@ type Artifact struct {
 	Name    string // unique in its bundle, such as "containerd"
 	Version string // as its project writes it, without a leading v
 	Kind    Kind
-	Group   string // Core, Test, Addon or Peer
+	Group   string // Core, Test, Addon, Client or Peer
 
 	License   string // SPDX expression
 	Module    string // the Go module and version, or the other source, that it was built from

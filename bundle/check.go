@@ -30,8 +30,8 @@ func (a Artifact) check() error {
 	if !slices.Contains([]Kind{Binary, Image}, a.Kind) {
 		bad("kind: %q: not %s or %s", a.Kind, Binary, Image)
 	}
-	if !slices.Contains([]string{Core, Test, Addon, Peer}, a.Group) {
-		bad("group: %q: not %s, %s, %s or %s", a.Group, Core, Test, Addon, Peer)
+	if !slices.Contains([]string{Core, Test, Addon, Client, Peer}, a.Group) {
+		bad("group: %q: not %s, %s, %s, %s or %s", a.Group, Core, Test, Addon, Client, Peer)
 	}
 	if (a.Ref != "") != (a.Kind == Image) {
 		bad("image reference: %q: every image has one, and nothing else", a.Ref)

@@ -48,7 +48,7 @@ muster=${programs[0]}
 supported=$(XDG_CACHE_HOME=$work "$muster" bundle versions | awk 'NR > 1 { print $1 }')
 for kubernetes in $supported; do
   bundle=$work/$kubernetes
-  "$muster" bundle build --kubernetes "$kubernetes" --arch "${ARCHITECTURES:-amd64}" --addons all --out "$bundle"
+  "$muster" bundle build --kubernetes "$kubernetes" --arch "${ARCHITECTURES:-amd64}" --group core,test,client --addons all --out "$bundle"
   sign muster-bundle "$bundle/index.json"
   "$muster" bundle pack --bundle "$bundle" --to "$dist"
   "$muster" bundle sbom --bundle "$bundle" "${programs[@]}" >"$dist/muster-sbom-$kubernetes.cdx.json"

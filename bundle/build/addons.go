@@ -162,20 +162,3 @@ func addonImage(name, version, module, pkg, variable string) recipe {
 		diskMiB: 1500,
 	}
 }
-
-// addonsIn returns the artifacts of add-ons that a bundle has. They are built again with the
-// others, so that their versions fit this muster. An old bundle that cannot be read is reported
-// when it is replaced.
-func addonsIn(dir string) []string {
-	b, err := bundle.Open(dir)
-	if err != nil {
-		return nil
-	}
-	var names []string
-	for _, a := range b.Artifacts() {
-		if a.Group == bundle.Addon {
-			names = append(names, a.Name)
-		}
-	}
-	return names
-}

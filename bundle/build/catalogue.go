@@ -33,6 +33,10 @@ const (
 	prometheusVersion       = "0.316.0"
 	traefikVersion          = "3.7.13"
 	victoriaLogsVersion     = "1.52.2"
+
+	crictlVersion = "1.37.0"
+	helmVersion   = "4.3.3"
+	k9sVersion    = "0.50.16"
 )
 
 // registry is the host part of image references. No such host exists: the images
@@ -78,7 +82,7 @@ func catalogue(kubernetes string) []recipe {
 		own("containerd-shim-muster-v2", "./cmd/containerd-shim-muster-v2"),
 		proxierImage(),
 	}
-	return slices.Concat(all, addons(), peers(kubernetes))
+	return slices.Concat(all, addons(), clients(), peers(kubernetes))
 }
 
 func containerd() recipe {

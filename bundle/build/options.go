@@ -34,7 +34,8 @@ type Options struct {
 	// Out is the bundle's directory. A bundle that is already there is
 	// updated. Empty: DefaultOut.
 	Out string
-	// Groups are the groups to build. Empty: bundle.Core and bundle.Test.
+	// Groups are the groups to build. Empty: bundle.Core and bundle.Test. Clients that the
+	// bundle has already are kept up to date in any case.
 	Groups []string
 	// Architectures are those of the hosts, of bundle.Architectures. Empty: that of
 	// this computer.
@@ -140,8 +141,8 @@ func (o Options) withDefaults() (Options, error) {
 		o.Groups = []string{bundle.Core, bundle.Test}
 	}
 	for _, g := range o.Groups {
-		if !slices.Contains([]string{bundle.Core, bundle.Test, bundle.Peer}, g) {
-			return o, fmt.Errorf("group %q: there are %s, %s and %s", g, bundle.Core, bundle.Test, bundle.Peer)
+		if !slices.Contains([]string{bundle.Core, bundle.Test, bundle.Client, bundle.Peer}, g) {
+			return o, fmt.Errorf("group %q: there are %s, %s, %s and %s", g, bundle.Core, bundle.Test, bundle.Client, bundle.Peer)
 		}
 	}
 	if len(o.Architectures) == 0 {

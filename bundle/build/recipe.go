@@ -120,10 +120,10 @@ func (r recipe) tools() []tool {
 // order.
 func selectRecipes(all []recipe, o Options) ([]recipe, error) {
 	if len(o.Only) == 0 {
-		addons := append(addonsIn(o.Out), known.Artifacts(o.Addons...)...)
+		wanted := append(optionalIn(o.Out), known.Artifacts(o.Addons...)...)
 		return slices.DeleteFunc(slices.Clone(all), func(r recipe) bool {
-			isAddon := r.group == bundle.Addon && (slices.Contains(addons, r.name) || slices.Contains(addons, r.plain))
-			return !isAddon && !slices.Contains(o.Groups, r.group) || r.arch != "" && !slices.Contains(o.Architectures, r.arch)
+			isWanted := isOptional(r.group) && (slices.Contains(wanted, r.name) || slices.Contains(wanted, r.plain))
+			return !isWanted && !slices.Contains(o.Groups, r.group) || r.arch != "" && !slices.Contains(o.Architectures, r.arch)
 		}), nil
 	}
 	var picked []recipe
@@ -139,6 +139,26 @@ func selectRecipes(all []recipe, o Options) ([]recipe, error) {
 		}
 	}
 	return picked, nil
+}
+
+// isOptional reports whether the artifacts of a group are built on demand, and from then on with
+// the others, so that their versions fit this muster.
+func isOptional(group string) bool { return group == bundle.Addon || group == bundle.Client }
+
+// optionalIn returns the optional artifacts that a bundle has. An old bundle that cannot be read
+// is reported when it is replaced.
+func optionalIn(dir string) []string {
+	b, err := bundle.Open(dir)
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for _, a := range b.Artifacts() {
+		if isOptional(a.Group) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
 }
 
 func names(recipes []recipe) []string {

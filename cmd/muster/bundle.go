@@ -74,7 +74,7 @@ func newBundleBuildCommand(io streams, choice *bundleChoice) *cobra.Command {
 	flags.StringVar(&o.Cache, "cache", "", "directory of finished artifacts (default muster/bundle in the user's cache directory)")
 	flags.StringVar(&o.Source, "source", "", "muster's source tree (default the one around the working directory)")
 	flags.StringVar(&o.From, "from", "", "directory or http(s) URL of release files to take instead of building (docs/bundle.md)")
-	flags.StringSliceVar(&o.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, peer")
+	flags.StringSliceVar(&o.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, client (crictl, helm, k9s), peer")
 	flags.StringSliceVar(&o.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
 	flags.StringSliceVar(&o.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
 	flags.StringSliceVar(&o.Only, "only", nil, "artifacts to build, instead of groups")
