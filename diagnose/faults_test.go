@@ -141,6 +141,8 @@ faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one
 
 For one Service that does not answer, run ` + "`muster diagnose service`" + ` ([its faults](troubleshooting-services.md)); for pods that stay Pending, and for pods,
 namespaces and volumes that are never deleted, ` + "`muster diagnose stuck`" + ` ([its faults](troubleshooting-stuck.md)).
+
+To see the pods, containers and logs of a node while the API does not answer, use [crictl on that host](bundle.md#crictl-on-a-host).
 `
 
 // Every condition ends in evidence and a remedy, also when nothing is wrong any
