@@ -69,6 +69,11 @@ oracle: ## the proxier against kube-proxy's tests, configuration against the API
 monitoring: ## the programs of the add-on monitoring: each alert rule, and what Alertmanager makes of its configuration
 	for m in alertmanager node-exporter prometheus; do (cd bundle/modules/$$m && $(GO) test ./...) || exit; done
 
+# helm and k9s take minutes to compile.
+.PHONY: clients
+clients: tools ## build crictl, helm and k9s, and use each with a cluster on a virtual machine
+	$(GO) test -tags vm,clients -count 1 -timeout 2h -v -run TestClients ./e2e/scenarios
+
 # make test builds the newest version of Kubernetes only.
 .PHONY: releases
 releases: tools $(BIN)/muster ## build every supported version of Kubernetes; its programs read what muster writes for them

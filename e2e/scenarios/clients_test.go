@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build vm && clients
+
+package scenarios
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/lab"
+)
+
+// TestClients uses helm, k9s and crictl as docs/bundle.md describes. It has a bundle of its own,
+// so that the default one does not get them.
+func TestClients(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "bundle")
+	t.Setenv("MUSTER_BUNDLE", dir)
+	u := newUser(t, lab.Spec{Name: "e2e-clients", Machines: lab.Standard(1, 1, 0, 2048)})
+	u.env = append(u.env, "HELM_CACHE_HOME="+filepath.Join(u.dir, "helm-cache"))
+	if r := u.run(t, "muster", "", "bundle", "extract", "helm"); r.code != 1 || !strings.Contains(r.stderr, "`muster bundle build --only helm --out "+dir+"`") {
+		t.Fatalf("extract from a bundle without helm: %s", r)
+	}
+	u.muster(t, "bundle", "build", "--only", "helm", "--out", dir)
+	u.muster(t, "bundle", "build", "--group", "client")
+	u.muster(t, "bundle", "extract", "helm", "k9s", "crictl", "--to", u.dir)
+	u.clientVersions(t, dir)
+
+	u.muster(t, "init")
+	u.muster(t, "sample") // which has the image of the chart
+	for _, m := range []string{"cp-1", "w-1"} {
+		if found := u.on(t, m, "find / -xdev -type f '(' -name helm -o -name k9s -o -name crictl ')'"); found != "" {
+			t.Errorf("%s has received %s", m, found)
+		}
+	}
+	u.client(t, "helm", "install", "hello", "testdata/chart", "--set", "greeting=from-helm", "--wait")
+	u.crictlFinds(t, u.kubectl(t, "get", "pod", "hello", "-o", "jsonpath={.spec.nodeName}"), "hello", "from-helm")
+	u.client(t, "helm", "uninstall", "hello", "--wait")
+	if left := u.kubectl(t, "get", "pod", "hello", "--ignore-not-found"); left != "" {
+		t.Errorf("left after helm uninstall: %s", left)
+	}
+}
+
+// client runs a program, which must succeed, and returns what it printed.
+func (u *user) client(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	r := u.run(t, program, "", args...)
+	if r.code != 0 {
+		t.Fatalf("%s %s: %s", program, strings.Join(args, " "), r)
+	}
+	return r.stdout
+}
+
+// clientVersions compares the version that each program prints with the bundle's. The linker
+// ignores a variable that a new release has renamed.
+func (u *user) clientVersions(t *testing.T, dir string) {
+	t.Helper()
+	b, err := bundle.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, args := range map[string][]string{"helm": {"version", "--short"}, "k9s": {"version", "--short"}, "crictl": {"--version"}} {
+		a, err := b.Lookup(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := u.client(t, name, args...); !slices.Contains(strings.Fields(got), "v"+a.Version) {
+			t.Errorf("%s prints %q, want v%s", name, got, a.Version)
+		}
+	}
+}
+
+// crictlFinds copies crictl to a machine, and finds a pod, its image and its log with it.
+func (u *user) crictlFinds(t *testing.T, machine, pod, log string) {
+	t.Helper()
+	program, err := os.Open(filepath.Join(u.dir, "crictl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer program.Close()
+	if err := u.lab.Stream(t.Context(), machine, "cat >crictl && chmod +x crictl", program, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	u.on(t, machine, "./crictl config --set runtime-endpoint=unix:///run/containerd/containerd.sock")
+	for arguments, want := range map[string]string{
+		"pods --state ready": pod,
+		"ps --all":           pod,
+		"images":             "muster.local/agnhost",
+		"logs $(./crictl ps --quiet --name greeter)": log,
+	} {
+		got := u.on(t, machine, "./crictl "+arguments+" 2>&1")
+		if !slices.Contains(strings.Fields(got), want) || strings.Contains(got, "level=warning") {
+			t.Errorf("crictl %s: want %s and no warning, got\n%s", arguments, want, got)
+		}
+	}
+}
