@@ -123,7 +123,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/benchmarks.md
 
 .PHONY: conformance
-conformance: tools ## upstream's own tests of Services: docs/conformance.md
+conformance: tools ## upstream's [Conformance] and network specs: docs/conformance.md
 	$(GO) run ./e2e/conformance -out docs/conformance.md
 
 .PHONY: shim-conformance

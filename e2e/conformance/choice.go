@@ -4,20 +4,10 @@ package main
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
-
-// groups are the outermost containers whose specs are about the proxier, or
-// about its arguments; in the order in which they run.
-func groups() []string {
-	return []string{
-		"Services", "Conntrack", "LoadBalancers [Feature:LoadBalancer]",
-		"LoadBalancers ExternalTrafficPolicy: Local [Feature:LoadBalancer] [Slow]", "KubeProxy", "Networking", "Traffic Distribution", "Topology Hints",
-		"HostPort", "Service CIDRs", "ServiceCIDR and IPAddress API", "EndpointSlice", "EndpointSliceMirroring",
-		"[Feature:IPv6DualStack]", "Endpoints", "EndpointsController", "Proxy", "NoSNAT", "Connectivity Pod Lifecycle", "Service endpoints latency",
-	}
-}
 
 // exclusion is a reason why specs do not run.
 type exclusion struct {
@@ -25,64 +15,97 @@ type exclusion struct {
 	reason string
 }
 
-// exclusions are specs of groups that do run, and whole groups that a reader
-// would look for. The first that matches counts.
+// exclusions are the specs that cannot pass in the lab, or with muster. The
+// first that matches counts.
 func exclusions() []exclusion {
+	const internet = "needs the internet"
 	return []exclusion{
-		{"[Feature:Networking-IPv4]", "the lab has no way to the Internet"},
-		{"[Feature:Networking-IPv6]", "the lab has no way to the Internet"},
-		{"[Feature:Networking-DNS]", "the lab has no way to the Internet"},
-		{"[Feature:Networking-Performance]", "measures the machines, not the proxier"},
+		{"[Feature:Networking-IPv4]", internet},
+		{"[Feature:Networking-IPv6]", internet},
+		{"[Feature:Networking-DNS]", internet},
+		{"should forward PTR records lookup to upstream nameserver", internet + ": it resolves 8.8.8.8"},
+		{"should forward externalname lookup to upstream nameserver", internet + ": it resolves dns.google"},
+		{"[Provider:", "needs a cloud"},
+		{"[Feature:Networking-Performance]", "measures the machines, not the cluster"},
+		{"[Feature:PerformanceDNS]", "is a load test with 10,000 Services"},
 		{"[Feature:KubeProxyNFAcct]", "is about counters of kube-proxy's iptables rules"},
+		{"[Feature:LocalhostNodePorts]", "is about NodePorts on 127.0.0.1, an optional feature that muster-proxier does not have"},
 		{"should recreate its iptables rules", "waits for iptables rules of the kubelet, which muster's configuration switches off"},
-		{"[Feature:KubeProxyDaemonSetMigration]", "is about replacing kube-proxy's static pods by a DaemonSet"},
 	}
 }
 
-// otherGroup is the reason of groups that are about something else.
-const otherGroup = "is not about Services"
-
-// leftOut says why a spec does not run; empty is that it does.
-func leftOut(s spec, dualStack bool) string {
-	if strings.Contains(s.name, "[Feature:IPv6DualStack]") && !dualStack {
-		return "the cluster of this run has IPv4 only (-dual-stack makes one that has both)"
-	}
+// leftOut returns why a spec does not run; empty is that it does.
+func leftOut(s spec) string {
 	for _, e := range exclusions() {
 		if strings.Contains(s.name, e.text) {
 			return e.reason
 		}
 	}
-	if !slices.Contains(groups(), s.group) {
-		return otherGroup
-	}
 	return ""
 }
 
-// choose gives the specs that run: first those that every cluster must pass,
-// then by group, and otherwise as they came.
-func choose(specs []spec, dualStack bool) []spec {
-	chosen := slices.DeleteFunc(slices.Clone(specs), func(s spec) bool { return leftOut(s, dualStack) != "" })
-	slices.SortStableFunc(chosen, func(a, b spec) int {
-		if a.conformance() != b.conformance() {
-			return map[bool]int{true: -1, false: 1}[a.conformance()]
-		}
-		return cmp.Compare(slices.Index(groups(), a.group), slices.Index(groups(), b.group))
-	})
-	return chosen
-}
-
-// findings say what is behind failures that were looked into: the cause, and
-// the evidence for it.
-func findings() []exclusion {
-	return nil
-}
-
-// findingOf is what is known about a failure of a spec; empty is nothing.
-func findingOf(s spec) string {
-	for _, f := range findings() {
-		if strings.Contains(s.name, f.text) {
-			return f.reason
-		}
+// rank is the part of the run that a spec belongs to. The lowest is first, so a
+// run that is cut has the results that matter most.
+func (s spec) rank() int {
+	switch {
+	case s.conformance():
+		return 0
+	case s.has("DNS", "Ingress", "Netpol", "[Feature:IPv6DualStack]"):
+		return 1
 	}
-	return ""
+	return 2
+}
+
+// pace is how a spec shares the cluster with others.
+type pace int
+
+// The paces, in the order in which they start within a rank.
+const (
+	waiting  pace = iota // for minutes, and causes next to no load
+	ordinary             // with others, up to -at-once
+	serial               // disturbs others, or is disturbed by them
+)
+
+func (s spec) pace() pace {
+	switch {
+	// The last one measures times, with 200 Services.
+	case s.has("[Serial]", "[Disruptive]", "Service endpoints latency"):
+		return serial
+	// These watch for four minutes that nothing happens, or wait for a schedule.
+	case s.conformance() && s.has("[Slow]", "should *not* be restarted", "monotonically increasing restart count", "CronJob should"):
+		return waiting
+	}
+	return ordinary
+}
+
+// batches divides specs among processes, in the order in which these start.
+// A process has at most size specs if they are ordinary and [Conformance], and
+// otherwise one: other specs take minutes.
+func batches(specs []spec, size int) [][]spec {
+	type part struct {
+		rank int
+		pace pace
+	}
+	parts := map[part][]spec{}
+	for _, s := range specs {
+		p := part{s.rank(), s.pace()}
+		parts[p] = append(parts[p], s)
+	}
+	var all [][]spec
+	for _, p := range slices.SortedFunc(maps.Keys(parts), func(a, b part) int {
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.pace, b.pace))
+	}) {
+		count := len(parts[p])
+		if p == (part{0, ordinary}) {
+			count = (count + size - 1) / size
+		}
+		// Neighbours in the source take similar times. In different processes,
+		// they leave none that runs much longer than the others.
+		dealt := make([][]spec, count)
+		for i, s := range parts[p] {
+			dealt[i%count] = append(dealt[i%count], s)
+		}
+		all = append(all, dealt...)
+	}
+	return all
 }

@@ -29,6 +29,8 @@ type cluster struct {
 const (
 	controlPlane = "cp-1"
 	memoryMiB    = 2048
+	// addon enforces NetworkPolicies.
+	addon = "network-policies"
 	// apiServer is cp-1's own address: the tests run inside of the lab's network.
 	apiServer       = "https://10.77.0.11:6443"
 	installAttempts = 2
@@ -68,7 +70,7 @@ func (w *work) open(ctx context.Context, o options) (*cluster, error) {
 	w.say("starting the machines of lab %s", o.lab)
 	var err error
 	c.lab, err = lab.Up(ctx, lab.Spec{
-		Name: o.lab, Machines: lab.Standard(1, len(zones()), 0, memoryMiB), DualStack: w.dual,
+		Name: o.lab, Machines: lab.Standard(1, len(zones()), 0, memoryMiB), DualStack: true,
 		Forwarder: []string{w.muster, "lab", "forward"},
 	}, nil)
 	if err != nil {
@@ -85,14 +87,12 @@ func (w *work) install(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	zoned, err := withZones(string(written), zones())
+	adapted, err := adapt(string(written))
 	if err != nil {
 		return err
 	}
-	// One spec is about external IPs, which clusters refuse by default.
-	zoned = strings.Replace(zoned, "\napi:\n", "\napi:\n  externalIPs: true\n", 1)
 	inventory := filepath.Join(w.resultsDir(), "inventory.yaml")
-	if err := os.WriteFile(inventory, []byte(zoned), 0o600); err != nil {
+	if err := os.WriteFile(inventory, []byte(adapted), 0o600); err != nil {
 		return err
 	}
 	w.say("installing the cluster")
@@ -108,6 +108,14 @@ func (w *work) install(ctx context.Context, c *cluster) error {
 	return err
 }
 
+// adapt adds what the specs need to an inventory as the lab writes it.
+func adapt(inventory string) (string, error) {
+	// One spec is about external IPs, which clusters refuse by default.
+	inventory = strings.Replace(inventory, "\napi:\n", "\napi:\n  externalIPs: true\n", 1)
+	inventory += fmt.Sprintf("addons: [%s]\nregistries: {mirrors: {%s: ['http://%s']}}\n", addon, upstreamRegistry, mirrorAddress)
+	return withZones(inventory, zones())
+}
+
 // withZones gives hosts of an inventory, as the lab writes it, their zones.
 func withZones(inventory string, zones map[string]string) (string, error) {
 	for host, zone := range zones {
@@ -121,8 +129,8 @@ func withZones(inventory string, zones map[string]string) (string, error) {
 }
 
 // sendImages gives the nodes the images of the tests, under the names by which
-// pods ask for them: there is no registry. One spec calls sudo, which root does
-// not need.
+// pods ask for them, so that no spec waits for a pull. One spec calls sudo, which
+// root does not need.
 func (w *work) sendImages(ctx context.Context, c *cluster) error {
 	w.say("sending the images of the tests")
 	group, ctx := errgroup.WithContext(ctx)

@@ -3,17 +3,23 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"maps"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -48,20 +54,17 @@ const (
 	restart  = "[sig-network] Services should work after restarting kube-proxy [Disruptive]"
 	granular = "[sig-network] Networking Granular Checks: Services should function for pod-Service: http"
 	udp      = "[sig-network] Conntrack should be able to preserve UDP traffic"
-	dual     = "[sig-network] [Feature:IPv6DualStack] should create service"
+	cron     = "[sig-apps] CronJob should not schedule jobs when suspended [Slow] [Conformance]"
 	dns      = "[sig-network] DNS should provide DNS for services [Conformance]"
 )
 
 func TestParseSpecs(t *testing.T) {
 	specs := someSpecs(t)
-	if want := []string{udp, dns, granular, basic, restart}; !slices.Equal(names(specs), want) {
+	if want := []string{cron, udp, dns, granular, basic, restart}; !slices.Equal(names(specs), want) {
 		t.Errorf("specs %q, want %q", names(specs), want)
 	}
-	if specs[3].serial || !specs[4].serial {
-		t.Error("a spec that disturbs others is serial, others are not")
-	}
-	if specs[2].group != "Networking" {
-		t.Errorf("group %q", specs[2].group)
+	if got := specs[3]; got.sig != network || got.group != "Networking" {
+		t.Errorf("SIG %q, group %q", got.sig, got.group)
 	}
 	for _, bad := range []string{"", "[]", "{}", `[{"SpecReports":[]}]`} {
 		if specs, err := parseSpecs([]byte(bad)); err == nil {
@@ -70,29 +73,89 @@ func TestParseSpecs(t *testing.T) {
 	}
 }
 
-func TestChoose(t *testing.T) {
-	if got, want := names(choose(someSpecs(t), false)), []string{basic, restart, udp, granular}; !slices.Equal(got, want) {
+func TestBatches(t *testing.T) {
+	const (
+		alone  = "[sig-apps] Daemon set [Serial] should run [Conformance]"
+		third  = "[sig-node] Pods should run [Conformance]"
+		policy = "[sig-network] Netpol should deny"
+	)
+	var got [][]string
+	for _, batch := range batches(append(someSpecs(t), spec{name: alone}, spec{name: policy}, spec{name: third}), 2) {
+		got = append(got, names(batch))
+	}
+	want := [][]string{{cron}, {dns, third}, {basic}, {alone}, {policy}, {udp}, {granular}, {restart}}
+	if !slices.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for name, want := range map[string]string{
-		basic: "", dns: otherGroup,
-		dual: "IPv4 only",
-		"[sig-network] Networking should do [Feature:Networking-DNS]": "Internet",
-	} {
-		group, _, _ := strings.Cut(strings.TrimPrefix(name, area), " ")
-		got := leftOut(spec{name: name, group: group}, false)
-		if (want == "") != (got == "") || !strings.Contains(got, want) {
-			t.Errorf("%s: left out because %q, want %q", name, got, want)
+}
+
+func TestSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all [][]spec
+		for _, name := range []string{basic, dns, udp, cron, restart, granular} {
+			all = append(all, []spec{{name: name}})
+		}
+		var mu sync.Mutex
+		begin, started := time.Now(), map[string]float64{}
+		err := sideBySide(t.Context(), all, 2, func(_ context.Context, batch []spec) error {
+			mu.Lock()
+			started[batch[0].name] = time.Since(begin).Seconds()
+			mu.Unlock()
+			time.Sleep(time.Second)
+			return nil
+		})
+		if want := map[string]float64{basic: 0, dns: 0, udp: 1, cron: 1, restart: 2, granular: 3}; err != nil || !maps.Equal(started, want) {
+			t.Errorf("started after seconds: %v (%v), want %v", started, err, want)
+		}
+	})
+}
+
+func TestMirrorHasWhatSpecsPull(t *testing.T) {
+	dir := t.TempDir()
+	for i, file := range []string{rootName, "kitten.tar"} {
+		// An empty tar is blocks of zeros.
+		if err := os.WriteFile(filepath.Join(dir, file), make([]byte, 1024*(i+1)), 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
-	if got := leftOut(spec{name: dual, group: "[Feature:IPv6DualStack]"}, true); got != "" {
-		t.Errorf("left out of a dual-stack cluster: %s", got)
+	const repository = upstreamRegistry + "/e2e-test-images/"
+	all, file := []string{repository + "agnhost:1", repository + "kitten:1", repository + "busybox:1"}, filepath.Join(dir, "images")
+	if err := makeImages(dir, all, file); err != nil {
+		t.Fatal(err)
+	}
+	mirror, err := newMirror(t.Context(), file, all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for image, layers := range map[string]int{"agnhost": 1, "kitten": 2, "busybox": 0} {
+		answer := httptest.NewRecorder()
+		mirror.ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), "GET", "/v2/e2e-test-images/"+image+"/manifests/1?ns="+upstreamRegistry, nil))
+		if got := strings.Count(answer.Body.String(), "tar.gzip"); got != layers {
+			t.Errorf("%s has %d layers, want %d: %s", image, got, layers, answer.Body)
+		}
+	}
+}
+
+func TestAdaptedInventoryParses(t *testing.T) {
+	written := "apiVersion: muster/v1\ncluster: conformance\nkubernetes: " + kubernetes.Newest().Version + "\napi:\n  endpoint: 127.0.0.1:6443\nhosts:\n" +
+		"  - name: cp-1\n    address: 10.77.0.11\n    roles: [control-plane, etcd]\n"
+	for i, address := range workers() {
+		written += fmt.Sprintf("  - name: w-%d\n    address: %s\n    roles: [worker]\n", i+1, address)
+	}
+	adapted, err := adapt(written)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inv, err := inventory.Parse(strings.NewReader(adapted))
+	if err != nil || len(inv.Addons) != 1 || !inv.API.ExternalIPs {
+		t.Errorf("%+v, %v from\n%s", inv, err, adapted)
 	}
 }
 
 func TestOutcomes(t *testing.T) {
 	raw := readTestdata(t, "report.json")
 	want := []result{
+		{Spec: cron, State: passed, Seconds: 300},
 		{Spec: udp, State: failed, Reason: "it was cut by this run's own -limit: A suite timeout occurred", At: "conntrack.go:218", Seconds: 600},
 		// DNS was not come to.
 		{Spec: granular, State: failed, Reason: "did not find expected responses | 3 tries", At: "utils.go:411", Seconds: 60},
@@ -147,7 +210,8 @@ func TestSection(t *testing.T) {
 	where := (&work{bundle: "1.36.3+0123"}).describe(document.Place{
 		Cores: 2, Model: "Example CPU", Kernel: "6.12.0", Load: "0.10, 0.20, 0.30", Commit: "0123456789ab",
 	})
-	out, err := render(where, someSpecs(t), results)
+	offline := spec{name: "[sig-network] Networking should resolve [Feature:Networking-DNS]", sig: network, group: "Networking"}
+	out, err := render(where, append(someSpecs(t), offline), results)
 	if err != nil {
 		t.Fatal(err)
 	}

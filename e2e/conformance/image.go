@@ -5,7 +5,9 @@ package main
 import (
 	"context"
 	_ "embed"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -24,13 +26,13 @@ import (
 var rootScript string
 
 // rootPackages are the Debian packages of the images' root: what the specs call
-// inside of pods. Only what none of them has is busybox's: its wget, linked
-// statically, crashes where it finds the libraries of the others.
+// inside of pods. Only what none of them has is busybox's. The shell of
+// busybox-static would prefer its own nc and wget to theirs; that of busybox does not.
 func rootPackages() []string {
-	return []string{"bash", "busybox-static", "conntrack", "curl", "dash", "iproute2", "netcat-openbsd", "wget"}
+	return []string{"bash", "bind9-dnsutils", "busybox", "conntrack", "curl", "iproute2", "libc-bin", "netcat-openbsd", "wget"}
 }
 
-// imageConfigs says how the image of each name starts. All of them have the
+// imageConfigs returns how the image of each name starts. All of them have the
 // same root, so a node stores it once. The names are those of the suite without
 // registry and tag.
 func imageConfigs() map[string]v1.Config {
@@ -41,21 +43,32 @@ func imageConfigs() map[string]v1.Config {
 		c.Cmd = strings.Fields(cmd)
 		return c
 	}
+	pause := starts("/pause", "")
+	pause.User = "65535:65535"
 	return map[string]v1.Config{
-		"agnhost": starts("/agnhost", "pause"),
-		"pause":   starts("/agnhost pause", ""),
-		// Some web server, for specs that look at endpoints only.
-		"nginx":                  starts("/agnhost", "test-webserver"),
-		"busybox":                starts("", "sh"),
-		"regression-issue-74839": starts("/regression-issue-74839", ""),
-		// Its pod sleeps and runs conntrack.
+		"agnhost":             starts("/agnhost", "pause"),
+		"busybox":             starts("", "sh"),
 		"distroless-iptables": starts("", "sh"),
+		"etcd":                starts("", "etcd"),
+		"glibc-dns-testing":   starts("", "bash"),
+		"kitten":              starts("/agnhost", "test-webserver"),
+		"nautilus":            starts("/agnhost", "test-webserver"),
+		// Specs start up to 100 pods of it, and none connects to them.
+		"nginx":                  starts("/pause", ""),
+		"nonewprivs":             starts("", "nnp"),
+		"pause":                  pause,
+		"regression-issue-74839": starts("/regression-issue-74839", ""),
+		"sample-apiserver":       starts("/sample-apiserver", ""),
 	}
 }
 
-// makeRoot writes the images' root file system as a tar. The packages come from
-// where this computer's own apt gets them.
-func makeRoot(ctx context.Context, programs, to string) error {
+// rootName is the tar of the images' root file system.
+const rootName = "root.tar"
+
+// makeRoot writes the layers of the images into the directory of their programs.
+// source is Kubernetes' source tree. The packages come from where this computer's
+// own apt gets them.
+func makeRoot(ctx context.Context, programs, source string) error {
 	script := filepath.Join(programs, "root.sh")
 	if err := os.WriteFile(script, []byte(rootScript), 0o644); err != nil {
 		return err
@@ -68,13 +81,13 @@ func makeRoot(ctx context.Context, programs, to string) error {
 		"--quiet", "--variant=extract", "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr",
 		"--include=" + strings.Join(rootPackages(), ","),
 		`--aptopt=Acquire::Check-Valid-Until "false"`,
-		"--extract-hook=" + fmt.Sprintf("sh %q \"$1\" %q", script, programs),
+		"--extract-hook=" + fmt.Sprintf("sh %q \"$1\" %q %q", script, programs, source),
 	}
 	for _, dir := range []string{"man", "doc", "locale"} {
 		args = append(args, "--dpkgopt=path-exclude=/usr/share/"+dir+"/*")
 	}
 	// The suite is empty: the sources name theirs.
-	args = append(args, "", to)
+	args = append(args, "", filepath.Join(programs, rootName))
 	_, err = program.Output(exec.CommandContext(ctx, "mmdebstrap", append(args, sources...)...))
 	return err
 }
@@ -96,11 +109,12 @@ func aptSources(dir string) ([]string, error) {
 }
 
 // makeImages writes one tar with an image under each of the suite's names that
-// imageConfigs knows.
-func makeImages(root string, names []string, to string) error {
-	layer, err := tarball.LayerFromFile(root)
+// imageConfigs knows. dir has the root, and as NAME.tar the second layer of
+// images that have one.
+func makeImages(dir string, names []string, to string) error {
+	root, err := tarball.LayerFromFile(filepath.Join(dir, rootName), tarball.WithCompressedCaching)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", root, err)
+		return fmt.Errorf("read the root of the images: %w", err)
 	}
 	configs := imageConfigs()
 	images := map[name.Tag]v1.Image{}
@@ -109,11 +123,20 @@ func makeImages(root string, names []string, to string) error {
 		if err != nil {
 			return fmt.Errorf("image %s: %w", full, err)
 		}
-		config, ok := configs[path.Base(tag.RepositoryStr())]
+		short := path.Base(tag.RepositoryStr())
+		config, ok := configs[short]
 		if !ok || strings.HasPrefix(tag.RegistryStr(), "invalid.") {
 			continue
 		}
-		images[tag], err = image(layer, config)
+		layers := []v1.Layer{root}
+		if own, err := tarball.LayerFromFile(filepath.Join(dir, short+".tar")); err == nil {
+			layers = append(layers, own)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("image %s: %w", full, err)
+		}
+		// Equal images would have one ID, and pods would report the name of either.
+		config.Labels = map[string]string{"name": full}
+		images[tag], err = image(config, layers)
 		if err != nil {
 			return fmt.Errorf("image %s: %w", full, err)
 		}
@@ -124,12 +147,12 @@ func makeImages(root string, names []string, to string) error {
 	return nil
 }
 
-func image(layer v1.Layer, config v1.Config) (v1.Image, error) {
+func image(config v1.Config, layers []v1.Layer) (v1.Image, error) {
 	built, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		OS: "linux", Architecture: architecture, Config: config, RootFS: v1.RootFS{Type: "layers"},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return mutate.AppendLayers(built, layer)
+	return mutate.AppendLayers(built, layers...)
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command conformance runs Kubernetes' own end-to-end tests of Services against
-// a cluster that muster installed on lab machines, and writes what became of
-// each spec, with the reason, into a section of a Markdown file.
+// Command conformance runs Kubernetes' own end-to-end tests against a cluster that
+// muster installed on lab machines: the [Conformance] specs of every SIG, and all
+// of sig-network. It writes the results, with the reasons of failures and skips,
+// into a section of a Markdown file.
 //
 // The tests are upstream's, built unchanged from their module (suite/go.mod
 // pins it); so are the programs in the images that they run. Each process runs
@@ -34,7 +35,6 @@ type options struct {
 	again  bool
 	fresh  bool
 	keep   bool
-	dual   bool
 	atOnce int
 	batch  int
 	limit  time.Duration
@@ -54,11 +54,10 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags.BoolVar(&o.again, "again", false, "run specs again that did not pass")
 	flags.BoolVar(&o.fresh, "fresh", false, "forget all earlier results")
 	flags.BoolVar(&o.keep, "keep", false, "leave the lab running, and use the one that was left")
-	flags.BoolVar(&o.dual, "dual-stack", false, "make a cluster of IPv4 and IPv6, with results of its own")
-	flags.IntVar(&o.atOnce, "at-once", 1, "processes that run at the same time, except with serial specs")
-	flags.IntVar(&o.batch, "batch", 5, "specs of one process: its start takes seconds, its results come at its end")
-	flags.DurationVar(&o.limit, "limit", 10*time.Minute, "how long one spec may take, on average over its process")
-	flags.DurationVar(&o.budget, "budget", 2*time.Hour, "how long all specs may take; the rest is left for another run")
+	flags.IntVar(&o.atOnce, "at-once", 6, "processes that run at the same time, besides those of specs that only wait; serial specs run alone")
+	flags.IntVar(&o.batch, "batch", 6, "[Conformance] specs of one process: its start takes seconds, its results come at its end")
+	flags.DurationVar(&o.limit, "limit", 15*time.Minute, "how long one spec may take, on average over its process")
+	flags.DurationVar(&o.budget, "budget", 4*time.Hour, "how long the lab may run; specs that have not ended by then are left for another run")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -79,7 +78,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	say := newSay(errOut)
-	w, cleanUp, err := prepare(ctx, o.dual, say)
+	w, cleanUp, err := prepare(ctx, say)
 	if err != nil {
 		return err
 	}
@@ -92,7 +91,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := w.runAll(ctx, o, choose(specs, o.dual), results); err != nil {
+	if err := w.runAll(ctx, o, specs, results); err != nil {
 		return err
 	}
 	section, err := render(w.describe(here), specs, results.all())

@@ -23,11 +23,10 @@ type place struct {
 	Bundle     string
 	Workers    int
 	MemoryMiB  int
-	DualStack  bool
 }
 
 func (w *work) describe(here document.Place) place {
-	return place{Place: here, Kubernetes: kubernetes.Newest().Version, Bundle: w.bundle, Workers: len(zones()), MemoryMiB: memoryMiB, DualStack: w.dual}
+	return place{Place: here, Kubernetes: kubernetes.Newest().Version, Bundle: w.bundle, Workers: len(zones()), MemoryMiB: memoryMiB}
 }
 
 // The states of lines that have no result.
@@ -36,30 +35,30 @@ const (
 	notRun   state = "not run"
 )
 
-// line is what the section says of one spec.
+// line is a spec that did not pass, with the reason.
 type line struct {
-	Name, Group, Reason string
-	State               state
-	Seconds             float64
-	Conformance         bool // every conformant cluster must pass it
+	Name, Reason string
+	State        state
 }
 
 // section is what files/section.md.tmpl is rendered from.
 type section struct {
 	place
 	Date   string
-	Totals []total // the last one is the sum
-	Lines  []line  // ordered by group, then as upstream's source has them
+	Totals []total
+	SIGs   []sigSection
 }
 
-// Of gives the lines of one state.
-func (s section) Of(want state) []line {
-	return slices.DeleteFunc(slices.Clone(s.Lines), func(l line) bool { return l.State != want })
+// sigSection is the part of one SIG.
+type sigSection struct {
+	Name   string
+	Totals []total // by group
+	Lines  []line  // failed, skipped, then left out
 }
 
-// total counts one group.
+// total counts some specs.
 type total struct {
-	Group                                     string
+	Name                                      string
 	Passed, Failed, Skipped, NotRun, Excluded int
 }
 
@@ -82,7 +81,7 @@ func (t *total) add(s state) {
 var sectionTemplate string
 
 func render(where place, specs []spec, results map[string]result) ([]byte, error) {
-	funcs := template.FuncMap{"cell": cell, "list": func(states ...state) []state { return states }}
+	funcs := template.FuncMap{"cell": cell}
 	t, err := template.New("section").Funcs(funcs).Parse(sectionTemplate)
 	if err != nil {
 		return nil, err
@@ -93,63 +92,61 @@ func render(where place, specs []spec, results map[string]result) ([]byte, error
 }
 
 func summary(where place, specs []spec, results map[string]result) section {
-	s := section{place: where}
 	var last time.Time
-	totals := map[string]*total{}
-	sum := total{Group: "all"}
+	for _, r := range results {
+		if r.Ended.After(last) {
+			last = r.Ended
+		}
+	}
+	s := section{place: where, Date: last.UTC().Format(time.DateOnly)}
+	s.Totals = slices.Concat(
+		count(specs, results, func(one spec) string {
+			if one.conformance() {
+				return "**all [Conformance]**"
+			}
+			return "**all others**, of " + network
+		}),
+		count(specs, results, func(one spec) string { return one.sig }),
+	)
+	sigs := map[string][]spec{}
 	for _, one := range specs {
-		l := lineOf(one, where.DualStack, results)
-		s.Lines = append(s.Lines, l)
-		if totals[l.Group] == nil {
-			totals[l.Group] = &total{Group: l.Group}
-		}
-		totals[l.Group].add(l.State)
-		sum.add(l.State)
-		if ended := results[one.name].Ended; ended.After(last) {
-			last = ended
-		}
+		sigs[one.sig] = append(sigs[one.sig], one)
 	}
-	slices.SortStableFunc(s.Lines, func(a, b line) int { return byGroup(a.Group, b.Group) })
-	for _, group := range slices.SortedFunc(maps.Keys(totals), byGroup) {
-		s.Totals = append(s.Totals, *totals[group])
+	for _, name := range slices.Sorted(maps.Keys(sigs)) {
+		sig := sigSection{Name: name, Totals: count(sigs[name], results, func(one spec) string { return one.group })}
+		for _, want := range []state{failed, skipped, excluded} {
+			for _, one := range sigs[name] {
+				if l := lineOf(one, results); l.State == want {
+					sig.Lines = append(sig.Lines, l)
+				}
+			}
+		}
+		s.SIGs = append(s.SIGs, sig)
 	}
-	s.Totals = append(s.Totals, sum)
-	s.Date = last.UTC().Format(time.DateOnly)
 	return s
 }
 
-// byGroup orders groups as they run; those that do not come last.
-func byGroup(a, b string) int {
-	place := func(g string) int {
-		if i := slices.Index(groups(), g); i >= 0 {
-			return i
-		}
-		return len(groups())
+// count returns a total for each name that nameOf has for the specs, sorted by it.
+func count(specs []spec, results map[string]result, nameOf func(spec) string) []total {
+	totals := map[string]total{}
+	for _, one := range specs {
+		t := totals[nameOf(one)]
+		t.Name = nameOf(one)
+		t.add(lineOf(one, results).State)
+		totals[t.Name] = t
 	}
-	return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a, b))
+	return slices.SortedFunc(maps.Values(totals), func(a, b total) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func lineOf(one spec, dualStack bool, results map[string]result) line {
-	l := line{
-		Name:        strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(one.name, area), one.group)),
-		Group:       one.group,
-		Conformance: one.conformance(),
-	}
-	if l.Reason = leftOut(one, dualStack); l.Reason != "" {
-		l.State = excluded
+func lineOf(one spec, results map[string]result) line {
+	l := line{Name: strings.TrimPrefix(one.name, "["+one.sig+"] "), State: excluded, Reason: leftOut(one)}
+	if l.Reason != "" {
 		return l
 	}
-	r, ok := results[one.name]
-	if !ok {
-		l.State, l.Reason = notRun, "the run ended before it"
-		return l
-	}
-	l.State, l.Reason, l.Seconds = r.State, r.Reason, r.Seconds
-	if r.State == failed {
-		l.Reason = strings.TrimSpace(r.Reason + " (" + r.At + ")")
-		if found := findingOf(one); found != "" {
-			l.Reason += ". " + found
-		}
+	r := results[one.name]
+	l.State, l.Reason = cmp.Or(r.State, notRun), r.Reason
+	if r.State == failed && r.At != "" {
+		l.Reason += " (" + r.At + ")"
 	}
 	return l
 }

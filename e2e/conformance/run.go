@@ -3,37 +3,34 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 )
 
-// runAll runs the specs that have no result yet: several at a time, then the
-// serial ones alone. What the budget does not suffice for is left.
-func (w *work) runAll(ctx context.Context, o options, chosen []spec, r *results) (err error) {
-	var together, alone []spec
-	for _, s := range chosen {
-		switch known, ok := r.of(s.name); {
-		case !o.focus.MatchString(s.name), ok && (!o.again || known.State == passed):
-		case s.serial:
-			alone = append(alone, s)
-		default:
-			together = append(together, s)
-		}
-	}
-	total := len(together) + len(alone)
+// runAll runs the specs that have no result yet. What the budget does not
+// suffice for is left.
+func (w *work) runAll(ctx context.Context, o options, specs []spec, r *results) (err error) {
+	end := time.Now().Add(o.budget)
+	open := slices.DeleteFunc(slices.Clone(specs), func(s spec) bool {
+		known, ok := r.of(s.name)
+		return leftOut(s) != "" || !o.focus.MatchString(s.name) || ok && (!o.again || known.State == passed)
+	})
+	total := len(open)
 	if total == 0 {
 		w.say("every chosen spec has a result (-again and -fresh run them again)")
 		return nil
@@ -45,14 +42,16 @@ func (w *work) runAll(ctx context.Context, o options, chosen []spec, r *results)
 	if !o.keep {
 		defer func() { err = errors.Join(err, c.close(ctx)) }()
 	}
+	stopMirror, err := w.startMirror(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer stopMirror()
 	ctx, stop := w.startBalancer(ctx, c)
 	defer func() { err = errors.Join(err, stop()) }()
 	w.say("running %d specs", total)
-	session := &session{work: w, cluster: c, results: r, limit: o.limit, end: time.Now().Add(o.budget), total: total}
-	if err := session.run(ctx, slices.Chunk(together, o.batch), o.atOnce); err != nil {
-		return err
-	}
-	if err := session.run(ctx, slices.Chunk(alone, 1), 1); err != nil {
+	session := &session{work: w, cluster: c, results: r, limit: o.limit, end: end, total: total}
+	if err := sideBySide(ctx, batches(open, o.batch), o.atOnce, session.batch); err != nil {
 		return err
 	}
 	if left := int64(total) - session.done.Load(); left > 0 {
@@ -90,31 +89,43 @@ type session struct {
 	done    atomic.Int64
 }
 
-func (s *session) run(ctx context.Context, batches iter.Seq[[]spec], atOnce int) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
-	for batch := range batches {
+// sideBySide starts batches in their order: atOnce ordinary ones at a time, or a
+// serial one alone. Those that wait count for a small part of an ordinary one.
+func sideBySide(ctx context.Context, all [][]spec, atOnce int, run func(context.Context, []spec) error) error {
+	const share = 16
+	whole := int64(atOnce) * share
+	weights := map[pace]int64{waiting: 1, ordinary: share, serial: whole}
+	room := semaphore.NewWeighted(whole)
+	group, running := errgroup.WithContext(ctx)
+	for _, batch := range all {
+		weight := weights[batch[0].pace()]
+		if room.Acquire(running, weight) != nil {
+			break
+		}
 		group.Go(func() error {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			if time.Now().After(s.end) {
-				return nil
-			}
-			return s.batch(ctx, batch)
+			defer room.Release(weight)
+			return run(running, batch)
 		})
 	}
-	return group.Wait()
+	return cmp.Or(group.Wait(), context.Cause(ctx))
 }
 
-// batch runs specs and keeps their results.
+// batch runs specs and keeps their results. A spec that the end of the budget
+// cut has none.
 func (s *session) batch(ctx context.Context, specs []spec) error {
-	found, err := s.try(ctx, specs)
+	limit := min(s.limit*time.Duration(len(specs)), time.Until(s.end))
+	if limit <= 0 {
+		return nil
+	}
+	found, err := s.try(ctx, specs, limit)
 	if err != nil {
 		return fmt.Errorf("run %q and those with it: %w", specs[0].name, err)
 	}
 	for _, r := range found {
 		r.Ended = time.Now()
+		if r.Ended.After(s.end) && strings.HasPrefix(r.Reason, overLimit) {
+			continue
+		}
 		if err := s.results.add(r); err != nil {
 			return err
 		}
@@ -131,7 +142,7 @@ func (s *session) batch(ctx context.Context, specs []spec) error {
 const afterLimit = 2 * time.Minute
 
 // try runs one process, inside of the lab's network.
-func (s *session) try(ctx context.Context, batch []spec) ([]result, error) {
+func (s *session) try(ctx context.Context, batch []spec, limit time.Duration) ([]result, error) {
 	dir, err := os.MkdirTemp(s.dir, "specs-")
 	if err != nil {
 		return nil, err
@@ -143,7 +154,6 @@ func (s *session) try(ctx context.Context, batch []spec) ([]result, error) {
 	}
 	defer log.Close() //nolint:errcheck // only people read it
 	report := filepath.Join(dir, "report.json")
-	limit := s.limit * time.Duration(len(batch))
 	limited, cancel := context.WithTimeout(ctx, limit+afterLimit)
 	defer cancel()
 	cmd := exec.CommandContext(limited, "ip", "netns", "exec", s.lab.Namespace(), s.suite.program(),

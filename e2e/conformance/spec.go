@@ -20,23 +20,25 @@ import (
 	"github.com/muster-project/muster/e2e/program"
 )
 
-// area is what all specs of interest begin with.
-const area = "[sig-network] "
-
-// measures is in the names of specs that measure times, and hurry: 200 Services.
-const measures = "Service endpoints latency"
+// network is the SIG of which all specs run, not only [Conformance] ones.
+const network = "sig-network"
 
 // spec is one test. Its name is unique: what Ginkgo calls the texts of its
 // containers and its own, joined by blanks.
 type spec struct {
 	name   string
-	group  string // the outermost container's text, without the area
-	serial bool   // disturbs others, or is disturbed by them
+	sig    string // such as sig-apps
+	group  string // the outermost container's text, without the SIG
 	source string // file and line, so that they sort as in upstream's source
 }
 
-// conformance says whether every conformant cluster must pass the spec.
-func (s spec) conformance() bool { return strings.Contains(s.name, "[Conformance]") }
+// has reports whether the spec's name contains one of the texts.
+func (s spec) has(texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(s.name, text) })
+}
+
+// conformance reports whether every conformant cluster must pass the spec.
+func (s spec) conformance() bool { return s.has("[Conformance]") }
 
 // ginkgoReport is Ginkgo's JSON report, as far as it is used here.
 type ginkgoReport struct {
@@ -44,15 +46,13 @@ type ginkgoReport struct {
 }
 
 type ginkgoSpec struct {
-	ContainerHierarchyTexts  []string
-	ContainerHierarchyLabels [][]string
-	LeafNodeType             string
-	LeafNodeText             string
-	LeafNodeLabels           []string
-	LeafNodeLocation         location
-	State                    string
-	RunTime                  time.Duration
-	Failure                  struct {
+	ContainerHierarchyTexts []string
+	LeafNodeType            string
+	LeafNodeText            string
+	LeafNodeLocation        location
+	State                   string
+	RunTime                 time.Duration
+	Failure                 struct {
 		Message  string
 		Location location
 	}
@@ -64,11 +64,8 @@ type location struct {
 }
 
 func (s ginkgoSpec) name() string {
-	return strings.Join(append(slices.Clone(s.ContainerHierarchyTexts), s.LeafNodeText), " ")
-}
-
-func (s ginkgoSpec) labelled(label string) bool {
-	return slices.Contains(slices.Concat(append(s.ContainerHierarchyLabels, s.LeafNodeLabels)...), label)
+	texts := append(slices.Clone(s.ContainerHierarchyTexts), s.LeafNodeText)
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), " ")
 }
 
 // readReport gives the specs of a report: not the set-up of the suite.
@@ -85,7 +82,7 @@ func readReport(raw []byte) ([]ginkgoSpec, error) {
 	}), nil
 }
 
-// specs lists the area's specs in the order of upstream's source.
+// specs lists the specs of interest in the order of upstream's source.
 func (s suite) specs(ctx context.Context) ([]spec, error) {
 	dir, err := os.MkdirTemp("", "muster-specs-")
 	if err != nil {
@@ -93,8 +90,7 @@ func (s suite) specs(ctx context.Context) ([]spec, error) {
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, "report.json")
-	cmd := exec.CommandContext(ctx, s.program(), "--ginkgo.dry-run", "--ginkgo.succinct", "--ginkgo.no-color",
-		"--ginkgo.focus="+regexp.QuoteMeta(area), "--ginkgo.json-report="+file)
+	cmd := exec.CommandContext(ctx, s.program(), "--ginkgo.dry-run", "--ginkgo.succinct", "--ginkgo.no-color", "--ginkgo.json-report="+file)
 	cmd.Env = []string{"HOME=" + dir}
 	if _, err := program.Output(cmd); err != nil {
 		return nil, fmt.Errorf("list the specs: %w", err)
@@ -113,19 +109,22 @@ func parseSpecs(raw []byte) ([]spec, error) {
 	}
 	var specs []spec
 	for _, s := range all {
-		if !strings.HasPrefix(s.name(), area) || len(s.ContainerHierarchyTexts) == 0 {
+		if len(s.ContainerHierarchyTexts) == 0 {
 			continue
 		}
-		specs = append(specs, spec{
-			name: s.name(), group: strings.TrimPrefix(s.ContainerHierarchyTexts[0], area),
-			serial: s.labelled("Serial") || s.labelled("Disruptive") || strings.Contains(s.name(), measures),
+		sig, group, _ := strings.Cut(s.ContainerHierarchyTexts[0], " ")
+		one := spec{
+			name: s.name(), sig: strings.Trim(sig, "[]"), group: group,
 			source: fmt.Sprintf("%s:%06d", s.LeafNodeLocation.FileName, s.LeafNodeLocation.LineNumber),
-		})
+		}
+		if one.sig == network || one.conformance() {
+			specs = append(specs, one)
+		}
 	}
 	// The tests come in a random order. Several may be of one line.
 	slices.SortFunc(specs, func(a, b spec) int { return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.name, b.name)) })
 	if len(specs) == 0 {
-		return nil, errors.New("list the specs: the tests have none of " + strings.TrimSpace(area))
+		return nil, errors.New("list the specs: the tests have no [Conformance] specs, and none of " + network)
 	}
 	return specs, nil
 }
@@ -176,6 +175,9 @@ func failAll(batch []spec, reason string) []result {
 	return results
 }
 
+// overLimit begins the reason of a spec whose process ran out of time.
+const overLimit = "it was cut by this run's own -limit: "
+
 func (s ginkgoSpec) result() result {
 	r := result{Spec: s.name(), State: failed, Seconds: s.RunTime.Seconds()}
 	switch s.State {
@@ -188,7 +190,7 @@ func (s ginkgoSpec) result() result {
 	r.Reason = firstLine(s.Failure.Message)
 	switch s.State {
 	case "timedout":
-		r.Reason = "it was cut by this run's own -limit: " + r.Reason
+		r.Reason = overLimit + r.Reason
 	case "interrupted", "aborted", "panicked":
 		r.Reason = s.State + ": " + r.Reason
 	}

@@ -35,12 +35,29 @@ func (s suite) program() string { return filepath.Join(s.dir, "e2e.test") }
 func (s suite) images() string  { return filepath.Join(s.dir, "images.tar") }
 
 // suiteRecipe changes when buildSuite does something else.
-const suiteRecipe = "1"
+const suiteRecipe = "2"
 
-const (
-	testPackage   = "k8s.io/kubernetes/test/e2e"
-	imagePackages = "k8s.io/kubernetes/test/images/"
-)
+// suiteModule is the directory of the tests' module in muster's source tree.
+const suiteModule = "e2e/conformance/suite"
+
+// goProgram is a program in the images.
+type goProgram struct {
+	name   string
+	module string // directory in muster's source tree
+	pkg    string
+}
+
+func imagePrograms() []goProgram {
+	const images = "k8s.io/kubernetes/test/images/"
+	return []goProgram{
+		{"agnhost", suiteModule, images + "agnhost"},
+		{"nnp", suiteModule, images + "nonewprivs"},
+		{"regression-issue-74839", suiteModule, images + "regression-issue-74839"},
+		{"sample-apiserver", suiteModule, "k8s.io/sample-apiserver"},
+		{"coredns", "bundle/modules/coredns", "."},
+		{"etcd", "bundle/modules/etcd", "go.etcd.io/etcd/server/v3"},
+	}
+}
 
 // linkerFlags set the version that the tests take themselves for: that of suite/go.mod,
 // which is the newest that muster installs.
@@ -54,9 +71,9 @@ func linkerFlags() string {
 }
 
 // openSuite finds the tests in the cache, or builds them, which takes minutes.
-// module is the directory of suite/go.mod.
-func openSuite(ctx context.Context, cache, module string, say func(string, ...any)) (suite, error) {
-	key, err := suiteKey(ctx, module)
+// root is muster's source tree.
+func openSuite(ctx context.Context, cache, root string, say func(string, ...any)) (suite, error) {
+	key, err := suiteKey(ctx, root)
 	if err != nil {
 		return suite{}, err
 	}
@@ -76,7 +93,7 @@ func openSuite(ctx context.Context, cache, module string, say func(string, ...an
 		return suite{}, fmt.Errorf("make a place for the tests: %w", err)
 	}
 	defer os.RemoveAll(half)
-	if err := buildSuite(ctx, suite{dir: half}, module); err != nil {
+	if err := buildSuite(ctx, suite{dir: half}, root); err != nil {
 		return suite{}, fmt.Errorf("build Kubernetes' tests: %w", err)
 	}
 	if err := os.Rename(half, s.dir); err != nil {
@@ -85,81 +102,58 @@ func openSuite(ctx context.Context, cache, module string, say func(string, ...an
 	return s, prune(cache, "suite-*", 2)
 }
 
-func suiteKey(ctx context.Context, module string) (string, error) {
+func suiteKey(ctx context.Context, root string) (string, error) {
 	version, err := program.Output(exec.CommandContext(ctx, "go", "env", "GOVERSION"))
 	if err != nil {
 		return "", err
 	}
 	h := sha256.New()
 	fmt.Fprintf(h, "%s\n%s\n%s\n%s\n%q\n", suiteRecipe, version, linkerFlags(), rootScript, rootPackages())
-	fmt.Fprintf(h, "%v\n", imageConfigs())
-	for _, file := range []string{"go.mod", "go.sum"} {
-		raw, err := os.ReadFile(filepath.Join(module, file))
+	fmt.Fprintf(h, "%v\n%v\n", imageConfigs(), imagePrograms())
+	for _, p := range imagePrograms() {
+		raw, err := os.ReadFile(filepath.Join(root, p.module, "go.mod"))
 		if err != nil {
-			return "", fmt.Errorf("read the module of the tests: %w", err)
+			return "", fmt.Errorf("read the module of %s: %w", p.name, err)
 		}
-		fmt.Fprintf(h, "%s %x\n", file, sha256.Sum256(raw))
+		fmt.Fprintf(h, "%x\n", sha256.Sum256(raw))
 	}
 	return hex.EncodeToString(h.Sum(nil))[:16], nil
 }
 
 // buildSuite fills the directory of s. The programs of images are static: what
 // libraries their root has is none of their business.
-func buildSuite(ctx context.Context, s suite, module string) error {
+func buildSuite(ctx context.Context, s suite, root string) error {
 	work, err := os.MkdirTemp(s.dir, "work-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work)
-	goTool := func(env []string, args ...string) error {
+	goTool := func(module string, args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, "go", args...)
-		cmd.Dir = module
-		cmd.Env = append(os.Environ(), append(env, "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off")...)
-		_, err := program.Output(cmd)
+		cmd.Dir = filepath.Join(root, module)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off")
+		return program.Output(cmd)
+	}
+	if _, err := goTool(suiteModule, "test", "-c", "-vet=off", "-ldflags="+linkerFlags(), "-o", s.program(), "k8s.io/kubernetes/test/e2e"); err != nil {
 		return err
 	}
-	if err := goTool(nil, "test", "-c", "-vet=off", "-ldflags="+linkerFlags(), "-o", s.program(), testPackage); err != nil {
-		return err
-	}
-	for _, program := range []string{"agnhost", "regression-issue-74839"} {
-		err := goTool([]string{"CGO_ENABLED=0"}, "build", "-ldflags="+linkerFlags(), "-o", filepath.Join(work, program), imagePackages+program)
-		if err != nil {
+	for _, p := range imagePrograms() {
+		if _, err := goTool(p.module, "build", "-ldflags="+linkerFlags(), "-o", filepath.Join(work, p.name), p.pkg); err != nil {
 			return err
 		}
 	}
-	if err := copyCertificates(ctx, module, work); err != nil {
+	source, err := goTool(suiteModule, "list", "-m", "-f", "{{.Dir}}", "k8s.io/kubernetes")
+	if err != nil {
 		return err
+	}
+	if err := makeRoot(ctx, work, strings.TrimSpace(string(source))); err != nil {
+		return fmt.Errorf("make the root of the images: %w", err)
 	}
 	names, err := s.imageNames(ctx)
 	if err != nil {
 		return err
 	}
-	root := filepath.Join(work, "root.tar")
-	if err := makeRoot(ctx, work, root); err != nil {
-		return fmt.Errorf("make the root of the images: %w", err)
-	}
-	return makeImages(root, names, s.images())
-}
-
-// copyCertificates takes the certificate that agnhost serves TLS with, which lies
-// beside its source.
-func copyCertificates(ctx context.Context, module, to string) error {
-	find := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", imagePackages+"agnhost")
-	find.Dir = module
-	dir, err := program.Output(find)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{"localhost.crt", "localhost.key"} {
-		raw, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "porter", name))
-		if err != nil {
-			return fmt.Errorf("read agnhost's certificate: %w", err)
-		}
-		if err := os.WriteFile(filepath.Join(to, name), raw, 0o644); err != nil {
-			return fmt.Errorf("copy agnhost's certificate: %w", err)
-		}
-	}
-	return nil
+	return makeImages(work, names, s.images())
 }
 
 // imageNames asks the tests what images their pods want.

@@ -24,7 +24,6 @@ type work struct {
 	muster string // the program
 	bundle string // its version, which says what is in it
 	suite  suite
-	dual   bool // the cluster has IPv4 and IPv6
 }
 
 func (w *work) kubectl() string { return filepath.Join(w.dir, "kubectl") }
@@ -32,11 +31,7 @@ func (w *work) kubectl() string { return filepath.Join(w.dir, "kubectl") }
 // resultsDir is named after what was tested and what tested it: results of
 // other programs are not mixed in.
 func (w *work) resultsDir() string {
-	name := "run-" + strings.ReplaceAll(w.bundle, "+", "-") + "-" + w.suite.key
-	if w.dual {
-		name += "-dual"
-	}
-	return filepath.Join(w.cache, name)
+	return filepath.Join(w.cache, "run-"+strings.ReplaceAll(w.bundle, "+", "-")+"-"+w.suite.key)
 }
 
 // keepRuns is how many sets of results stay in the cache.
@@ -44,7 +39,7 @@ const keepRuns = 5
 
 // prepare builds muster, the bundle and the tests from the source tree around
 // the working directory.
-func prepare(ctx context.Context, dual bool, say func(string, ...any)) (_ *work, cleanUp func(), err error) {
+func prepare(ctx context.Context, say func(string, ...any)) (_ *work, cleanUp func(), err error) {
 	caches, err := os.UserCacheDir()
 	if err != nil {
 		return nil, nil, fmt.Errorf("find a place for the tests: %w", err)
@@ -59,12 +54,12 @@ func prepare(ctx context.Context, dual bool, say func(string, ...any)) (_ *work,
 			remove()
 		}
 	}()
-	w := &work{say: say, dual: dual, dir: dir, cache: filepath.Join(caches, "muster", "conformance"), muster: filepath.Join(dir, "muster")}
+	w := &work{say: say, dir: dir, cache: filepath.Join(caches, "muster", "conformance"), muster: filepath.Join(dir, "muster")}
 	root, err := moduleRoot(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if w.suite, err = openSuite(ctx, w.cache, filepath.Join(root, "e2e", "conformance", "suite"), say); err != nil {
+	if w.suite, err = openSuite(ctx, w.cache, root, say); err != nil {
 		return nil, nil, err
 	}
 	if err := w.buildMuster(ctx, root); err != nil {
@@ -80,7 +75,7 @@ func (w *work) buildMuster(ctx context.Context, root string) error {
 	if _, err := program.Output(build); err != nil {
 		return err
 	}
-	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "build")); err != nil {
+	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "build", "--addons", addon)); err != nil {
 		return err
 	}
 	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "extract", "kubectl", "--to", w.dir)); err != nil {

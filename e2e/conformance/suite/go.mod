@@ -4,6 +4,8 @@ go 1.26.0
 
 godebug default=go1.26
 
+tool k8s.io/sample-apiserver
+
 require k8s.io/kubernetes v1.37.3
 
 require (
@@ -165,6 +167,7 @@ require (
 	k8s.io/kubelet v0.37.3 // indirect
 	k8s.io/mount-utils v0.0.0 // indirect
 	k8s.io/pod-security-admission v0.0.0 // indirect
+	k8s.io/sample-apiserver v0.0.0 // indirect
 	k8s.io/streaming v0.37.3 // indirect
 	k8s.io/utils v0.0.0-20260626114624-be93311217bd // indirect
 	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0 // indirect
