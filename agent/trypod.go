@@ -7,10 +7,13 @@ import (
 	"errors"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/pod"
+	"github.com/muster-project/muster/underlay"
 )
 
 // try holds what the session has created for tests.
@@ -19,6 +22,7 @@ type try struct {
 	pod      *pod.Pod
 	services []*pod.Service
 	servers  pod.Servers // on the host
+	reserved []*underlay.Reservations
 }
 
 // tryPod answers the calls that start a test pod, test servers on the host and Services for test pods,
@@ -26,14 +30,11 @@ type try struct {
 func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	switch r.Op {
 	case protocol.OpPod:
-		if err := a.try.end(ctx); err != nil {
-			return err
-		}
-		p, report := pod.Start(ctx, a.Host)
-		a.try.mu.Lock()
-		a.try.pod = p
-		a.try.mu.Unlock()
-		return w.Value(report)
+		report, err := a.startPod(ctx, r.Reserved)
+		return answer(w, report, err)
+	case protocol.OpReserve:
+		reserved, err := a.reserve(ctx, r)
+		return answer(w, reserved, err)
 	case protocol.OpPodReach:
 		a.try.mu.Lock()
 		defer a.try.mu.Unlock()
@@ -51,10 +52,36 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpServeHost:
 		return answer(w, protocol.Ack{}, a.serveHost(ctx, r.Endpoints))
 	case protocol.OpMeasure:
-		speeds, err := pod.Measure(ctx, a.Host, r.Loads, r.Each)
+		speeds, err := pod.Measure(ctx, a.Host, r.Reserved, r.Loads, r.Each)
 		return answer(w, speeds, err)
 	}
 	return answer(w, protocol.Ack{}, a.try.end(ctx))
+}
+
+// startPod replaces the session's test pod.
+func (a *Agent) startPod(ctx context.Context, reserved connectivity.Reservation) (report diagnose.Pod, err error) {
+	a.try.mu.Lock()
+	defer a.try.mu.Unlock()
+	if former := a.try.pod; former != nil {
+		a.try.pod = nil
+		if err := former.Close(ctx); err != nil {
+			return report, err
+		}
+	}
+	a.try.pod, report = pod.Start(ctx, a.Host, reserved)
+	return report, nil
+}
+
+func (a *Agent) reserve(ctx context.Context, r protocol.Request) ([]string, error) {
+	a.try.mu.Lock()
+	defer a.try.mu.Unlock()
+	uids := make([]string, r.Count)
+	for i := range uids {
+		uids[i] = pod.NewName()
+	}
+	reservations := &underlay.Reservations{API: a.Host.API, As: r.As}
+	a.try.reserved = append(a.try.reserved, reservations)
+	return uids, reservations.Reserve(ctx, r.Ranges, uids, a.Host.Now())
 }
 
 func (a *Agent) testService(ctx context.Context, r protocol.Request) (connectivity.Service, error) {
@@ -78,7 +105,8 @@ func (a *Agent) serveHost(ctx context.Context, addresses []netip.Addr) error {
 	return nil
 }
 
-// end deletes the test pod with its network, and the test Services, and ends the servers on the host.
+// end deletes the test pod with its network, and the test Services, ends the servers on the host, and
+// releases the addresses of test pods.
 func (t *try) end(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,6 +117,11 @@ func (t *try) end(ctx context.Context) error {
 	if t.pod != nil {
 		errs = append(errs, t.pod.Close(ctx))
 	}
-	t.pod, t.services, t.servers = nil, nil, nil
+	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	for _, r := range t.reserved {
+		errs = append(errs, r.Release(releasing))
+	}
+	t.pod, t.services, t.servers, t.reserved = nil, nil, nil, nil
 	return errors.Join(errs...)
 }

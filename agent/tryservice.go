@@ -25,7 +25,7 @@ func (a *Agent) tryService(ctx context.Context, aims *service.Aims) (service.See
 	if !aims.TestPod {
 		return service.Probe(ctx, a.Host, *aims, dials...), nil
 	}
-	p, report := pod.Start(ctx, a.Host)
+	p, report := pod.Start(ctx, a.Host, "")
 	if p != nil {
 		dials = append(dials, p.Dial)
 	}

@@ -21,7 +21,8 @@ type Bench struct {
 	Cluster string `json:"cluster"`
 	From    string `json:"from"` // the node of the clients
 	To      string `json:"to"`   // the node of the servers
-	// CNI, Backend and Proxy are those of the inventory file.
+	// CNI is the network of the test pods, as a value of network.cni. Backend and Proxy are those of the
+	// inventory file.
 	CNI     string      `json:"cni"`
 	Backend string      `json:"backend,omitempty"`
 	Proxy   string      `json:"proxy"`
@@ -38,7 +39,7 @@ type BenchPath struct {
 // measuring are hosts that measure the network.
 type measuring interface {
 	ServeHost(ctx context.Context, host string, at netip.Addr) error
-	Measure(ctx context.Context, host string, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error)
+	Measure(ctx context.Context, host string, reserved connectivity.Reservation, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error)
 }
 
 // benched are the hosts between which the network is measured; *pool.Pool is one.
@@ -49,28 +50,35 @@ type benched interface {
 
 // Bench measures the network from one node to another, each value for a time. Without names these are
 // the first two workers, or the first two nodes if there are fewer workers. With the same name twice, and
-// in a cluster of one node, it measures the paths within that node.
-func (c *Cluster) Bench(ctx context.Context, nodes []string, each time.Duration) (Bench, error) {
-	return benchNetwork(ctx, c.Inventory, c.Pool, nodes, each)
+// in a cluster of one node, it measures the paths within that node. With underlay the test pods have
+// addresses of the machines' network, which is an error in a cluster without those.
+func (c *Cluster) Bench(ctx context.Context, nodes []string, each time.Duration, underlay bool) (Bench, error) {
+	return benchNetwork(ctx, c.Inventory, c.Pool, nodes, each, underlay)
 }
 
-func benchNetwork(ctx context.Context, inv inventory.Inventory, hosts benched, nodes []string, each time.Duration) (Bench, error) {
+func benchNetwork(ctx context.Context, inv inventory.Inventory, hosts benched, nodes []string, each time.Duration, underlay bool) (Bench, error) {
 	from, to, err := ends(phases.Cluster{Inventory: inv}.Nodes(), nodes)
 	if err != nil {
 		return Bench{}, err
 	}
-	b := bench{network: network{phases.Cluster{Inventory: inv}, hosts}, measuring: hosts, from: from, to: to}
+	b := bench{network: network{cluster: phases.Cluster{Inventory: inv}, hosts: hosts}, measuring: hosts, from: from, to: to}
+	if underlay {
+		const pods = 3 // the server, and a client on each node
+		if err := b.reserve(ctx, pods); err != nil {
+			return Bench{}, errors.Join(err, b.end(ctx))
+		}
+	}
 	paths, err := b.paths(ctx)
 	for i := 0; err == nil && i < len(paths); i++ {
 		err = b.measure(ctx, paths[i], each)
 	}
-	err = errors.Join(err, b.end(ctx))
+	err = errors.Join(err, b.end(ctx, to.Name))
 	if ctx.Err() != nil {
 		return Bench{}, context.Cause(ctx)
 	}
 	return Bench{
 		Schema: "muster/bench-network/v1", Cluster: inv.Cluster, From: from.Name, To: to.Name,
-		CNI: inv.Network.CNI, Backend: inv.Network.Backend, Proxy: inv.Network.Proxy, Seconds: each.Seconds(), Paths: b.results,
+		CNI: b.cni(), Backend: inv.Network.Backend, Proxy: inv.Network.Proxy, Seconds: each.Seconds(), Paths: b.results,
 	}, err
 }
 
@@ -99,7 +107,6 @@ type bench struct {
 	network
 	measuring
 	from, to inventory.Host
-	serving  []string // the control planes that have created Services
 	results  []BenchPath
 }
 
@@ -154,11 +161,10 @@ func load(to netip.Addr, echo, discard uint16) connectivity.Load {
 
 // service creates a Service for the server's pod.
 func (b *bench) service(ctx context.Context, endpoints []netip.Addr, headless bool) (connectivity.Service, error) {
-	s, on, err := b.startService(ctx, endpoints, headless)
+	s, err := b.startService(ctx, endpoints, headless)
 	if err != nil {
 		return s, fmt.Errorf("create a test Service: %w", err)
 	}
-	b.serving = append(b.serving, on)
 	return s, nil
 }
 
@@ -171,7 +177,7 @@ func (b *bench) measure(ctx context.Context, paths []pathLoad, each time.Duratio
 	limit := podTime + time.Duration(len(loads))*(connectivity.ValuesMeasured*each+tryPathTime)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s", limit))
 	defer cancel()
-	speeds, err := b.Measure(ctx, paths[0].on, loads, each)
+	speeds, err := b.Measure(ctx, paths[0].on, b.reservation(), loads, each)
 	if err == nil && len(speeds) != len(loads) {
 		err = errors.New("its muster-node has not measured what it was asked")
 	}
@@ -186,14 +192,3 @@ func (b *bench) measure(ctx context.Context, paths []pathLoad, each time.Duratio
 
 // tryPathTime is how long a node may take until a path answers, or to notice that it does not.
 const tryPathTime = 30 * time.Second
-
-// end deletes what was created. A node that does not answer does so when its connection ends.
-func (b *bench) end(ctx context.Context) error {
-	var errs []error
-	for _, name := range union([]string{b.to.Name}, b.serving) {
-		if err := b.End(ctx, name); err != nil && ctx.Err() == nil {
-			errs = append(errs, fmt.Errorf("%s: delete what the measurement has created: %w", name, err))
-		}
-	}
-	return errors.Join(errs...)
-}

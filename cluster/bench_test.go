@@ -30,7 +30,8 @@ func (b *benched) ServeHost(_ context.Context, host string, at netip.Addr) error
 	return nil
 }
 
-func (b *benched) Measure(_ context.Context, host string, loads []connectivity.Load, _ time.Duration) ([]connectivity.Speed, error) {
+func (b *benched) Measure(_ context.Context, host string, reserved connectivity.Reservation, loads []connectivity.Load, _ time.Duration) ([]connectivity.Speed, error) {
+	b.used = append(b.used, reserved)
 	for _, l := range loads {
 		b.asked = append(b.asked, strings.TrimSpace(fmt.Sprintf("%s %t %s %s %s", host, l.FromPod, l.Echo, l.Discard, l.Name)))
 	}
@@ -48,7 +49,7 @@ func TestBench(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &benched{reaching: &reaching{pods: map[string]bool{}}}
-	got, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second)
+	got, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,14 +68,14 @@ func TestBench(t *testing.T) {
 	if got.From != "w-1" || got.To != "w-2" || len(got.Paths) != 6 || !slices.Equal(b.ended, []string{"cp-1", "w-2"}) {
 		t.Errorf("measured %+v, and ended what was created on %v", got, b.ended)
 	}
-	if got, err = cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "cp-1"}, time.Second); err != nil || len(got.Paths) != 4 {
+	if got, err = cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "cp-1"}, time.Second, false); err != nil || len(got.Paths) != 4 {
 		t.Errorf("within one node: %+v, %v", got, err)
 	}
-	if _, err := cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "w-9"}, time.Second); err == nil {
+	if _, err := cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "w-9"}, time.Second, false); err == nil {
 		t.Error("measured to an unknown node")
 	}
 	b.broken, b.ended = errors.New("no pod starts here"), nil
-	if _, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second); err == nil || len(b.ended) != 2 {
+	if _, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, false); err == nil || len(b.ended) != 2 {
 		t.Errorf("after a failure, %v is ended, and the error is %v", b.ended, err)
 	}
 }

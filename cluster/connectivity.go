@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/host"
@@ -20,19 +21,21 @@ import (
 
 // connected are the hosts between which connections are tested; *pool.Pool is one.
 type connected interface {
-	StartPod(ctx context.Context, host string) (diagnose.Pod, error)
+	Reserve(ctx context.Context, host string, as host.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error)
+	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
 	StartService(ctx context.Context, host string, as host.Credentials, endpoints []netip.Addr, headless bool) (connectivity.Service, error)
 	Try(ctx context.Context, host string, attempts []connectivity.Attempt) ([]connectivity.Result, error)
 	EndPod(ctx context.Context, host string) error
 }
 
 // Connectivity tests connections between the named nodes, or between all. Each tries as many others
-// as peers says; 0 is all in small clusters.
-func (c *Cluster) Connectivity(ctx context.Context, nodes []string, peers int) (connectivity.Report, error) {
-	return testConnectivity(ctx, c.Inventory, c.Pool, nodes, peers)
+// as peers says; 0 is all in small clusters. With underlay the test pods have addresses of the machines'
+// network, which is an error in a cluster without those.
+func (c *Cluster) Connectivity(ctx context.Context, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
+	return testConnectivity(ctx, c.Inventory, c.Pool, nodes, peers, underlay)
 }
 
-func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connected, nodes []string, peers int) (connectivity.Report, error) {
+func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connected, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
 	cluster := phases.Cluster{Inventory: inv}
 	dns, err := cluster.ServiceIP(phases.DNSIndex)
 	if err != nil {
@@ -47,15 +50,92 @@ func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connec
 	if len(wanted.Nodes) == 0 {
 		return connectivity.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", ShortList(nodes))
 	}
-	r, err := connectivity.Test(ctx, wanted, network{cluster, hosts})
-	r.Cluster = inv.Cluster
-	return r, err
+	n := &network{cluster: cluster, hosts: hosts}
+	if underlay {
+		if err := n.reserve(ctx, len(wanted.Nodes)); err != nil {
+			return connectivity.Report{}, errors.Join(err, n.end(ctx))
+		}
+	}
+	r, err := connectivity.Test(ctx, wanted, n)
+	r.Cluster, r.CNI = inv.Cluster, n.cni()
+	r.UnderlayUntested = r.CNI != inv.Network.CNI
+	return r, errors.Join(err, n.end(ctx))
 }
 
 // network is connectivity.Hosts.
 type network struct {
 	cluster phases.Cluster
 	hosts   connected
+	// reserved has addresses for test pods; it is nil if they get those of the pod network.
+	reserved chan connectivity.Reservation
+	creators []string // the control planes that were asked to create something
+}
+
+// reserve gives a number of test pods addresses of the machines' network.
+func (n *network) reserve(ctx context.Context, pods int) error {
+	if n.cluster.Network.CNI != inventory.UnderlayCNI {
+		return fmt.Errorf("pods of this cluster have no addresses of the machines' network, as network.cni is %s: leave out --underlay", n.cluster.Network.CNI)
+	}
+	err := n.create(ctx, func(ctx context.Context, on string) error {
+		all, err := n.hosts.Reserve(ctx, on, n.cluster.AsAdmin(), n.cluster.Network.Underlay.Addresses, pods)
+		n.reserved = make(chan connectivity.Reservation, len(all))
+		for _, one := range all {
+			n.reserved <- one
+		}
+		close(n.reserved)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("reserve addresses for test pods: %w", err)
+	}
+	return nil
+}
+
+// reservation returns that of the next test pod.
+func (n *network) reservation() connectivity.Reservation {
+	if n.reserved == nil {
+		return ""
+	}
+	return <-n.reserved
+}
+
+// cni returns the network that test pods are in, as a value of network.cni.
+func (n *network) cni() string {
+	if n.cluster.Network.CNI == inventory.UnderlayCNI && n.reserved == nil {
+		return inventory.Flannel
+	}
+	return n.cluster.Network.CNI
+}
+
+// create has the first control plane that answers create something, which it deletes at its End.
+func (n *network) create(ctx context.Context, do func(ctx context.Context, on string) error) error {
+	var errs []error
+	for _, h := range n.cluster.WithRole(inventory.ControlPlane) {
+		limited, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("no answer within %s", askTime))
+		err := do(limited, h.Name)
+		cancel()
+		var refused *protocol.RemoteError
+		if err == nil || errors.As(err, &refused) {
+			n.creators = append(n.creators, h.Name)
+		}
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", h.Name, err))
+	}
+	return errors.Join(errs...)
+}
+
+// end deletes what control planes and other nodes have created. A node that does not answer does so when its
+// connection ends.
+func (n *network) end(ctx context.Context, others ...string) error {
+	var errs []error
+	for _, name := range union(others, n.creators) {
+		if err := n.End(ctx, name); err != nil && ctx.Err() == nil {
+			errs = append(errs, fmt.Errorf("%s: delete what the test has created: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // endTime is how long a host may take to delete what a test has created. It does so too when the
@@ -63,10 +143,10 @@ type network struct {
 const endTime = 30 * time.Second
 
 // StartPod starts the test pod of a node.
-func (n network) StartPod(ctx context.Context, node string) connectivity.Pod {
+func (n *network) StartPod(ctx context.Context, node string) connectivity.Pod {
 	ctx, cancel := context.WithTimeoutCause(ctx, podTime, fmt.Errorf("no answer within %s", podTime))
 	defer cancel()
-	pod, err := n.hosts.StartPod(ctx, node)
+	pod, err := n.hosts.StartPod(ctx, node, n.reservation())
 	if err != nil {
 		pod.Finding = cmp.Or(cannotTest(err), diagnose.Unreachable(err))
 	}
@@ -74,28 +154,20 @@ func (n network) StartPod(ctx context.Context, node string) connectivity.Pod {
 }
 
 // StartService has the first control plane that answers create the Service.
-func (n network) StartService(ctx context.Context, endpoints []netip.Addr) (connectivity.Service, error) {
-	s, _, err := n.startService(ctx, endpoints, false)
+func (n *network) StartService(ctx context.Context, endpoints []netip.Addr) (connectivity.Service, error) {
+	return n.startService(ctx, endpoints, false)
+}
+
+func (n *network) startService(ctx context.Context, endpoints []netip.Addr, headless bool) (s connectivity.Service, err error) {
+	err = n.create(ctx, func(ctx context.Context, on string) (err error) {
+		s, err = n.hosts.StartService(ctx, on, n.cluster.AsAdmin(), endpoints, headless)
+		return err
+	})
 	return s, err
 }
 
-// startService returns the control plane, too, which deletes the Service at its End.
-func (n network) startService(ctx context.Context, endpoints []netip.Addr, headless bool) (s connectivity.Service, on string, err error) {
-	var errs []error
-	for _, h := range n.cluster.WithRole(inventory.ControlPlane) {
-		limited, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("no answer within %s", askTime))
-		s, err := n.hosts.StartService(limited, h.Name, n.cluster.AsAdmin(), endpoints, headless)
-		cancel()
-		if err == nil {
-			return s, h.Name, nil
-		}
-		errs = append(errs, fmt.Errorf("%s: %w", h.Name, err))
-	}
-	return connectivity.Service{}, "", errors.Join(errs...)
-}
-
 // Try makes attempts from a node.
-func (n network) Try(ctx context.Context, node string, attempts []connectivity.Attempt) ([]connectivity.Result, error) {
+func (n *network) Try(ctx context.Context, node string, attempts []connectivity.Attempt) ([]connectivity.Result, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, tryTime, fmt.Errorf("no answer within %s", tryTime))
 	defer cancel()
 	return n.hosts.Try(ctx, node, attempts)
@@ -106,7 +178,7 @@ func (n network) Try(ctx context.Context, node string, attempts []connectivity.A
 const tryTime = 5 * time.Minute
 
 // End deletes what was created on a node.
-func (n network) End(ctx context.Context, node string) error {
+func (n *network) End(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, endTime, fmt.Errorf("no answer within %s", endTime))
 	defer cancel()
 	return n.hosts.EndPod(ctx, node)

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
@@ -24,17 +26,26 @@ type reaching struct {
 	errs map[string]error
 
 	mu     sync.Mutex
-	pods   map[string]bool // of hosts that have a test pod
-	server string          // has created the test Service
+	pods   map[string]bool            // of hosts that have a test pod
+	server string                     // has created the test Service
+	used   []connectivity.Reservation // by test pods
 }
 
-func (r *reaching) StartPod(_ context.Context, host string) (diagnose.Pod, error) {
+func (r *reaching) Reserve(_ context.Context, _ string, _ host.Credentials, _ []inventory.AddressRange, pods int) (all []connectivity.Reservation, err error) {
+	for i := range pods {
+		all = append(all, connectivity.Reservation(fmt.Sprint("r", i)))
+	}
+	return all, nil
+}
+
+func (r *reaching) StartPod(_ context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.errs[host]; err != nil {
 		return diagnose.Pod{}, err
 	}
 	r.pods[host] = true
+	r.used = append(r.used, reserved)
 	return diagnose.Pod{Addresses: []netip.Addr{netip.MustParseAddr("10.244.0.7")}}, nil
 }
 
@@ -68,7 +79,7 @@ func TestConnectivity(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &reaching{pods: map[string]bool{}, errs: map[string]error{"cp-1": errors.New("no answer within 15s"), "w-3": pool.ErrOtherRelease}}
-	report, err := cluster.ConnectivityWith(t.Context(), inv, r, nil, 0)
+	report, err := cluster.ConnectivityWith(t.Context(), inv, r, nil, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +93,32 @@ func TestConnectivity(t *testing.T) {
 	if r.server != "cp-2" || len(r.pods) > 0 || len(report.Nodes) != 2 || report.Nodes[0].Pods.Of != 1 {
 		t.Errorf("the Service is on %q, pods are left on %v, and %+v", r.server, r.pods, report.Nodes)
 	}
-	if _, err := cluster.ConnectivityWith(t.Context(), inv, r, []string{"w-9"}, 0); err == nil {
+	if _, err := cluster.ConnectivityWith(t.Context(), inv, r, []string{"w-9"}, 0, false); err == nil {
 		t.Error("connections of an unknown node were tested")
+	}
+}
+
+// Each test pod has addresses of its own, and results name the network that was really used.
+func TestTestPodsInTheUnderlay(t *testing.T) {
+	inv, err := inventory.Parse(strings.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &benched{reaching: &reaching{pods: map[string]bool{}}}
+	if _, err := cluster.ConnectivityWith(t.Context(), inv, b, nil, 0, true); err == nil || len(b.used) > 0 {
+		t.Errorf("in a cluster with flannel, %d pods were started: %v", len(b.used), err)
+	}
+	inv.Network.CNI, inv.Network.Underlay = inventory.UnderlayCNI, inventory.Underlay{}
+	for cni, want := range map[string][]connectivity.Reservation{"flannel": {"", "", ""}, "underlay": {"r0", "r1", "r2"}} {
+		b.used = nil
+		report, err := cluster.ConnectivityWith(t.Context(), inv, b, nil, 0, cni == "underlay")
+		if slices.Sort(b.used); err != nil || !slices.Equal(b.used, want) || report.CNI != cni || report.UnderlayUntested != (cni == "flannel") {
+			t.Errorf("%s: pods had %q, and the report is %+v: %v", cni, b.used, report, err)
+		}
+		b.used = nil
+		bench, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, cni == "underlay")
+		if err != nil || !slices.Equal(b.used, want) || bench.CNI != cni {
+			t.Errorf("%s: pods had %q, and %s was measured: %v", cni, b.used, bench.CNI, err)
+		}
 	}
 }

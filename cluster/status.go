@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -25,7 +26,7 @@ import (
 // Hosts is what Look asks; *pool.Pool is one.
 type Hosts interface {
 	Runner
-	StartPod(ctx context.Context, host string) (diagnose.Pod, error)
+	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
 	PodReaches(ctx context.Context, host string, aims diagnose.Aims) (diagnose.Reached, error)
 	EndPod(ctx context.Context, host string) error
 	Await(ctx context.Context, host string, c step.Condition) (*step.Event, error)
@@ -272,7 +273,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, podTime)
 	defer cancel()
-	pod, err := l.hosts.StartPod(ctx, st.Name)
+	pod, err := l.hosts.StartPod(ctx, st.Name, "")
 	if f := cannotTest(err); f != nil {
 		st.found(f)
 		return

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
@@ -116,7 +117,7 @@ func certificates(end time.Time, errors ...string) []byte {
 	return data
 }
 
-func (h *hosts) StartPod(_ context.Context, host string) (diagnose.Pod, error) {
+func (h *hosts) StartPod(_ context.Context, host string, _ connectivity.Reservation) (diagnose.Pod, error) {
 	if host == h.other {
 		return diagnose.Pod{}, fmt.Errorf("install muster-node: %w", pool.ErrOtherRelease)
 	}

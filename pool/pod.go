@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/service"
 	api "github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -25,8 +26,8 @@ var ErrNotInstalled = errors.New("it has no muster-node")
 
 // StartPod starts a test pod on a host. Its network exists until EndPod, or until the
 // connection ends.
-func (p *Pool) StartPod(ctx context.Context, name string) (diagnose.Pod, error) {
-	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPod})
+func (p *Pool) StartPod(ctx context.Context, name string, reserved connectivity.Reservation) (diagnose.Pod, error) {
+	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPod, Reserved: reserved})
 }
 
 // PodReaches tests what the host's test pod can connect to.
@@ -45,6 +46,12 @@ func (p *Pool) StartService(ctx context.Context, name string, as api.Credentials
 	return call[connectivity.Service](ctx, p, name, protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: endpoints, Headless: headless})
 }
 
+// Reserve has a control plane reserve addresses of the ranges for a number of test pods. They are reserved
+// until EndPod, or until the connection ends.
+func (p *Pool) Reserve(ctx context.Context, name string, as api.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error) {
+	return call[[]connectivity.Reservation](ctx, p, name, protocol.Request{Op: protocol.OpReserve, As: as, Ranges: ranges, Count: pods})
+}
+
 // ServeHost starts the servers of a test pod on an address of a host. They exist until EndPod, or until
 // the connection ends.
 func (p *Pool) ServeHost(ctx context.Context, name string, at netip.Addr) error {
@@ -53,8 +60,8 @@ func (p *Pool) ServeHost(ctx context.Context, name string, at netip.Addr) error 
 }
 
 // Measure has a host measure loads one after another, each value for a time.
-func (p *Pool) Measure(ctx context.Context, name string, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error) {
-	return call[[]connectivity.Speed](ctx, p, name, protocol.Request{Op: protocol.OpMeasure, Loads: loads, Each: each})
+func (p *Pool) Measure(ctx context.Context, name string, reserved connectivity.Reservation, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error) {
+	return call[[]connectivity.Speed](ctx, p, name, protocol.Request{Op: protocol.OpMeasure, Reserved: reserved, Loads: loads, Each: each})
 }
 
 // EndPod deletes the test pod and its network, and what else the host has created for tests.

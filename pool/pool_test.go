@@ -344,7 +344,7 @@ func TestGuestUploadsNothing(t *testing.T) {
 		f := newFleet(t)
 		f.Guest = true
 		f.machines["w-1"].nodeSum = sum
-		if _, err := f.StartPod(t.Context(), "w-1"); !errors.Is(err, want) {
+		if _, err := f.StartPod(t.Context(), "w-1", ""); !errors.Is(err, want) {
 			t.Errorf("sum %q: %v", sum, err)
 		}
 		if f.Sent() != 0 {

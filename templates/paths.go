@@ -74,6 +74,9 @@ const (
 	NetworkPoliciesService   = "muster-network-policies.service"
 )
 
+// TestPodsDir has a directory for each pod network that a test has created without the runtime.
+const TestPodsDir = "/run/muster/test-pods"
+
 // Names of the pod network in the kernel and for the runtime.
 const (
 	PodBridge  = "cni0"

@@ -230,7 +230,7 @@ func (a *Allocator) assign(ctx context.Context, p pod, f family, s state) error 
 			return a.report(ctx, p, f)
 		}
 		s.taken[address] = true
-		request, err := create(address, p)
+		request, err := create(address, p.parent(), labels{Manager: manager, Pod: p.Metadata.UID, Set: p.set()})
 		if err != nil {
 			return err
 		}

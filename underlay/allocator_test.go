@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 
+	k8slabels "k8s.io/apimachinery/pkg/labels"
+
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/inventory"
 )
@@ -51,7 +53,7 @@ func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 		}
 		return json.Marshal(p)
 	case strings.HasPrefix(c.Path, ipAddressesPath+"?"):
-		return s.ofPods(c.Path)
+		return s.selected(c)
 	case c.Method == http.MethodPost:
 		var one ipAddress
 		if err := json.Unmarshal(c.Body, &one); err != nil {
@@ -81,20 +83,23 @@ func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 	}
 }
 
-// ofPods returns the addresses that a label selector of Assigned selects.
-func (s *server) ofPods(path string) ([]byte, error) {
-	request, err := url.Parse(path)
+// selected returns the addresses that a label selector selects, or deletes them.
+func (s *server) selected(c host.Call) ([]byte, error) {
+	request, err := url.Parse(c.Path)
 	if err != nil {
 		return nil, err
 	}
-	uids, ok := strings.CutPrefix(request.Query().Get("labelSelector"), "muster-project.github.io/pod in (")
-	if !ok {
+	selector, err := k8slabels.Parse(request.Query().Get("labelSelector"))
+	if err != nil {
 		return nil, refused(http.StatusBadRequest)
 	}
 	var list struct{ Items []ipAddress }
 	for _, one := range s.addresses {
-		if slices.Contains(strings.Split(strings.TrimSuffix(uids, ")"), ","), one.Metadata.Labels.Pod) {
+		if selector.Matches(k8slabels.Set{"muster-project.github.io/pod": one.Metadata.Labels.Pod, "ipaddress.kubernetes.io/managed-by": one.Metadata.Labels.Manager}) {
 			list.Items = append(list.Items, one)
+			if c.Method == http.MethodDelete {
+				delete(s.addresses, one.Metadata.Name)
+			}
 		}
 	}
 	return json.Marshal(list)
@@ -262,7 +267,7 @@ func TestSecondAddressIsReleased(t *testing.T) {
 	a := newAllocator(t, s, "192.0.2.1-192.0.2.9")
 	s.runs("shop/web", "1", "", annotations{})
 	for _, name := range []string{"192.0.2.1", "192.0.2.2"} {
-		request, err := create(netip.MustParseAddr(name), s.pods["shop/web"])
+		request, err := create(netip.MustParseAddr(name), s.pods["shop/web"].parent(), labels{Manager: manager, Pod: "1"})
 		if err == nil {
 			_, err = s.Call(t.Context(), host.Credentials{}, request)
 		}

@@ -15,8 +15,24 @@ import (
 
 // Assigned returns the addresses that pods have according to the API, by the pods' UIDs.
 func Assigned(ctx context.Context, api host.API, as host.Credentials, uids ...string) (map[string][]netip.Addr, error) {
-	path := selecting("muster-project.github.io/pod in (" + strings.Join(uids, ",") + ")")
-	body, err := api.Call(ctx, as, host.Call{Method: http.MethodGet, Path: path})
+	found, err := list(ctx, api, as, ofPods(uids...))
+	if err != nil {
+		return nil, err
+	}
+	all := map[string][]netip.Addr{}
+	for _, one := range found {
+		all[one.Metadata.Labels.Pod] = append(all[one.Metadata.Labels.Pod], one.addr())
+	}
+	return all, nil
+}
+
+// ofPods returns the label selector for the addresses of pods.
+func ofPods(uids ...string) string {
+	return "muster-project.github.io/pod in (" + strings.Join(uids, ",") + ")"
+}
+
+func list(ctx context.Context, api host.API, as host.Credentials, selector string) ([]ipAddress, error) {
+	body, err := api.Call(ctx, as, host.Call{Method: http.MethodGet, Path: selecting(selector)})
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of pods: %w", err)
 	}
@@ -24,9 +40,5 @@ func Assigned(ctx context.Context, api host.API, as host.Credentials, uids ...st
 	if err := json.Unmarshal(body, &list); err != nil {
 		return nil, fmt.Errorf("decode the addresses of pods: %w", err)
 	}
-	all := map[string][]netip.Addr{}
-	for _, one := range list.Items {
-		all[one.Metadata.Labels.Pod] = append(all[one.Metadata.Labels.Pod], one.addr())
-	}
-	return all, nil
+	return list.Items, nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/muster-project/muster/host"
 )
@@ -18,6 +19,7 @@ const ipAddressesPath = "/apis/networking.k8s.io/v1/ipaddresses"
 // Values of labels.Manager.
 const (
 	manager  = "muster-addresses"
+	tests    = "muster-test"
 	services = "ipallocator.k8s.io" // of addresses of Services (pkg/registry/core/service/ipallocator, ControllerName)
 )
 
@@ -38,6 +40,7 @@ type metadata struct {
 	Name            string      `json:"name"`
 	UID             string      `json:"uid,omitempty"`
 	ResourceVersion string      `json:"resourceVersion,omitempty"`
+	Created         time.Time   `json:"creationTimestamp,omitzero"`
 	Labels          labels      `json:"labels,omitzero"`
 	Annotations     annotations `json:"annotations,omitzero"`
 	OwnerReferences []owner     `json:"ownerReferences,omitempty"`
@@ -119,11 +122,9 @@ type object struct{ Metadata metadata }
 func (o object) meta() metadata { return o.Metadata }
 
 // create returns the request that reserves an address for a pod.
-func create(a netip.Addr, p pod) (host.Call, error) {
-	object := ipAddress{APIVersion: "networking.k8s.io/v1", Kind: "IPAddress", Metadata: metadata{
-		Name: a.String(), Labels: labels{Manager: manager, Pod: p.Metadata.UID, Set: p.set()},
-	}}
-	object.Spec.ParentRef = p.parent()
+func create(a netip.Addr, of parent, l labels) (host.Call, error) {
+	object := ipAddress{APIVersion: "networking.k8s.io/v1", Kind: "IPAddress", Metadata: metadata{Name: a.String(), Labels: l}}
+	object.Spec.ParentRef = of
 	body, err := json.Marshal(object)
 	return host.Call{Method: http.MethodPost, Path: ipAddressesPath, ContentType: "application/json", Body: body}, err
 }

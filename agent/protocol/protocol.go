@@ -25,13 +25,14 @@ import (
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 )
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 15
+const Version = 16
 
 // Op names a call.
 type Op string
@@ -45,15 +46,17 @@ const (
 	OpLock     Op = "lock"      // Request.Operator -> Event… while it waits; held until the session ends
 	OpListen   Op = "listen"    // Request.Ports, Data (a password) -> Listening; open until the call ends
 	OpReach    Op = "reach"     // Request.Ports, Data (the password) -> []Reached, in their order
-	OpPod      Op = "pod"       // -> diagnose.Pod; its network is held until OpPodEnd or the session's end
+	OpPod      Op = "pod"       // Request.Reserved -> diagnose.Pod; its network is held until OpPodEnd or the session's end
 	OpPodReach Op = "pod-reach" // Request.Aims -> diagnose.Reached
 	OpTry      Op = "try"       // Request.Attempts -> []connectivity.Result, in their order
-	OpMeasure  Op = "measure"   // Request.Loads, Each -> []connectivity.Speed, in their order
-	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService and OpServeHost have created, too
+	OpMeasure  Op = "measure"   // Request.Loads, Each, Reserved -> []connectivity.Speed, in their order
+	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
 	// Request.Endpoints, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"
+	// Request.Ranges, Count, As -> []connectivity.Reservation; they exist until OpPodEnd or the session's end
+	OpReserve Op = "reserve"
 	// Request.Endpoints (addresses of the host) -> Ack; has the servers of a test pod until OpPodEnd or the session's end
 	OpServeHost Op = "serve-host"
 	OpService   Op = "service" // Request.Service -> service.Seen, from the host and from a pod that exists meanwhile
@@ -73,21 +76,24 @@ const (
 // Request opens a call. The comment of each Op has the fields that it uses.
 type Request struct {
 	Op          Op
-	Operator    string                 `json:",omitempty"`
-	Steps       step.List              `json:",omitempty"`
-	Check       bool                   `json:",omitempty"`
-	Name        string                 `json:",omitempty"`
-	Certificate *pki.Request           `json:",omitempty"`
-	Data        []byte                 `json:",omitempty"`
-	Ports       []Port                 `json:",omitempty"`
-	Aims        *diagnose.Aims         `json:",omitempty"`
-	Service     *service.Aims          `json:",omitempty"`
-	Attempts    []connectivity.Attempt `json:",omitempty"`
-	Endpoints   []netip.Addr           `json:",omitempty"` // with the servers of test pods
-	Headless    bool                   `json:",omitempty"`
-	Loads       []connectivity.Load    `json:",omitempty"`
-	Each        time.Duration          `json:",omitempty"` // for each value of a load
-	As          host.Credentials       `json:",omitzero"`
+	Operator    string                   `json:",omitempty"`
+	Steps       step.List                `json:",omitempty"`
+	Check       bool                     `json:",omitempty"`
+	Name        string                   `json:",omitempty"`
+	Certificate *pki.Request             `json:",omitempty"`
+	Data        []byte                   `json:",omitempty"`
+	Ports       []Port                   `json:",omitempty"`
+	Aims        *diagnose.Aims           `json:",omitempty"`
+	Service     *service.Aims            `json:",omitempty"`
+	Attempts    []connectivity.Attempt   `json:",omitempty"`
+	Endpoints   []netip.Addr             `json:",omitempty"` // with the servers of test pods
+	Headless    bool                     `json:",omitempty"`
+	Loads       []connectivity.Load      `json:",omitempty"`
+	Each        time.Duration            `json:",omitempty"` // for each value of a load
+	Ranges      []inventory.AddressRange `json:",omitempty"`
+	Count       int                      `json:",omitempty"` // of test pods
+	Reserved    connectivity.Reservation `json:",omitempty"`
+	As          host.Credentials         `json:",omitzero"`
 }
 
 // Port is a port of a host: one to listen on, or one to reach.

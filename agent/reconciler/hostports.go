@@ -45,7 +45,16 @@ type cniInterface struct{ Name, Mac, Sandbox string }
 // attachments lists the pods that are connected now. The files survive a reboot;
 // the network namespaces that they name do not.
 func (r *Reconciler) attachments() ([]attachment, error) {
-	paths, err := filepath.Glob(r.Host.Path(resultsDir) + "/" + templates.PodNetwork + "-*")
+	all, err := r.attachmentsIn(resultsDir)
+	return slices.DeleteFunc(all, func(a attachment) bool {
+		_, err := os.Stat(r.Host.Path(a.NetNS))
+		return a.NetNS == "" || err != nil
+	}), err
+}
+
+// attachmentsIn reads the files in the directories that a pattern matches.
+func (r *Reconciler) attachmentsIn(dirs string) ([]attachment, error) {
+	paths, err := filepath.Glob(r.Host.Path(dirs) + "/" + templates.PodNetwork + "-*")
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +69,7 @@ func (r *Reconciler) attachments() ([]attachment, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", path, err))
 			continue
 		}
-		if _, err := os.Stat(r.Host.Path(a.NetNS)); a.NetNS != "" && err == nil {
-			all = append(all, a)
-		}
+		all = append(all, a)
 	}
 	return all, errors.Join(errs...)
 }

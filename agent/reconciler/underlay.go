@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/templates"
 	"github.com/muster-project/muster/underlay"
 )
 
@@ -26,6 +27,9 @@ type Underlay interface {
 // left of pods whose end it could not handle: another host's pod may get the address.
 func (r *Reconciler) underlay(ctx context.Context) ([]string, error) {
 	pods, podsErr := r.attachments()
+	// A measurement may take longer than orphanAge.
+	testPods, testErr := r.attachmentsIn(templates.TestPodsDir + "/*/results")
+	pods, podsErr = append(pods, testPods...), errors.Join(podsErr, testErr)
 	served, err := r.Underlay.Served()
 	if err != nil {
 		return nil, err

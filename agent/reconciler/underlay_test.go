@@ -5,6 +5,8 @@ package reconciler_test
 import (
 	"maps"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +62,16 @@ func TestUnderlay(t *testing.T) {
 		}
 		if r := h.report(); len(r.Errors) > 0 || r.Repairs["underlay"] != 1 {
 			t.Errorf("report: %+v", r)
+		}
+	})
+	t.Run("a test pod", func(t *testing.T) {
+		h, u := prepare(t)
+		h.write(templates.TestPodsDir+"/one/results/"+filepath.Base(pod), h.read(pod))
+		if err := os.Remove(h.Host.Path(pod)); err != nil {
+			t.Fatal(err)
+		}
+		if h.Once(t.Context()); !u.served[own] {
+			t.Error("the host does not answer for it")
 		}
 	})
 	t.Run("a pod that ends meanwhile", func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/inventory"
 )
 
 func newBenchCommand(s streams) *cobra.Command {
@@ -25,6 +26,7 @@ func newBenchNetworkCommand(s streams) *cobra.Command {
 	var flags clusterFlags
 	var output string
 	var each time.Duration
+	var underlay bool
 	cmd := &cobra.Command{
 		Use:   "network [FROM TO]",
 		Short: "Measure throughput, latency and requests per second",
@@ -48,7 +50,7 @@ func newBenchNetworkCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			stop := c.logPending()
-			b, err := c.Bench(cmd.Context(), nodes, each)
+			b, err := c.Bench(cmd.Context(), nodes, each, underlay)
 			stop()
 			if err != nil {
 				return errors.Join(err, c.settle(cmd.Context(), nil))
@@ -66,6 +68,7 @@ func newBenchNetworkCommand(s streams) *cobra.Command {
 	}
 	flags.add(cmd)
 	addOutput(cmd, &output)
+	addUnderlay(cmd, &underlay)
 	cmd.Flags().DurationVar(&each, "time", 2*time.Second, "how long each value of each path is measured")
 	return cmd
 }
@@ -75,7 +78,7 @@ func printBench(out io.Writer, b cluster.Bench) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"PATH", "MTU", "THROUGHPUT", "LATENCY", "99%", "REQUESTS"})
 	network := b.CNI
-	if b.Backend != "" {
+	if b.CNI == inventory.Flannel {
 		network += " with " + b.Backend
 	}
 	below := wrap("", fmt.Sprintf("From %s to %s, each value for %gs. Pod network: %s; service proxy: %s.", b.From, b.To, b.Seconds, network, b.Proxy))

@@ -32,6 +32,7 @@ func newTestConnectivityCommand(s streams) *cobra.Command {
 	var flags clusterFlags
 	var output string
 	var peers int
+	var underlay bool
 	cmd := &cobra.Command{
 		Use:   "connectivity [HOST...]",
 		Short: "Test connections between all nodes, and their MTU",
@@ -53,7 +54,7 @@ func newTestConnectivityCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			stop := c.logPending()
-			r, err := c.Connectivity(cmd.Context(), hosts, peers)
+			r, err := c.Connectivity(cmd.Context(), hosts, peers, underlay)
 			stop()
 			if err != nil {
 				return errors.Join(err, c.settle(cmd.Context(), nil))
@@ -67,8 +68,13 @@ func newTestConnectivityCommand(s streams) *cobra.Command {
 	}
 	flags.add(cmd)
 	addOutput(cmd, &output)
+	addUnderlay(cmd, &underlay)
 	cmd.Flags().IntVar(&peers, "peers", 0, "how many other nodes each one tries; 0 is all in small clusters, and 20 in large ones")
 	return cmd
+}
+
+func addUnderlay(cmd *cobra.Command, underlay *bool) {
+	cmd.Flags().BoolVar(underlay, "underlay", false, "give the test pods addresses of network.underlay instead of flannel's")
 }
 
 // mostRows is how many nodes have rows of their own.
@@ -94,6 +100,9 @@ func printConnectivity(out io.Writer, r connectivity.Report) error {
 	below := "\n"
 	if r.Works {
 		below += wrap("", fmt.Sprintf("All connections between %s work.", plural(len(names), "node")))
+	}
+	if r.UnderlayUntested {
+		below += wrap("", "The test pods had addresses of flannel. --underlay tests those of the machines' network.")
 	}
 	var parts []string
 	for _, f := range r.Findings {

@@ -11,6 +11,10 @@ import (
 // answers nothing (RFC 863).
 const DiscardPort = 9
 
+// Reservation is the UID for which addresses of the machines' network are reserved. A test pod without
+// one has those of the pod network.
+type Reservation string
+
 // Load is a path through the network that a node measures.
 type Load struct {
 	// FromPod selects a pod that exists meanwhile as the client, instead of the host.

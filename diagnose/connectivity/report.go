@@ -14,6 +14,10 @@ import (
 type Report struct {
 	Schema  string `json:"schema"`
 	Cluster string `json:"cluster"`
+	// CNI is the network of the test pods, as a value of network.cni.
+	CNI string `json:"cni"`
+	// UnderlayUntested is set if other pods have addresses of the machines' network.
+	UnderlayUntested bool `json:"underlayUntested,omitempty"`
 	// Works reports whether all attempts have succeeded, from all nodes.
 	Works bool `json:"works"`
 	// Nodes has an entry for each node and family of addresses.

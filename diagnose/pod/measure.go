@@ -30,14 +30,14 @@ const (
 
 // Measure measures loads one after another, each value for a time. Loads from a pod are measured from a
 // new one, which is deleted afterwards.
-func Measure(ctx context.Context, h *host.Host, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error) {
+func Measure(ctx context.Context, h *host.Host, reserved connectivity.Reservation, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error) {
 	if each <= 0 || each > connectivity.LongestMeasurement {
 		return nil, fmt.Errorf("a value is measured for up to %s, not for %s", connectivity.LongestMeasurement, each)
 	}
 	var p *Pod
 	var fromPod diagnose.Dial
 	if slices.ContainsFunc(loads, func(l connectivity.Load) bool { return l.FromPod }) {
-		started, report := Start(ctx, h)
+		started, report := Start(ctx, h, reserved)
 		if started == nil {
 			return nil, fmt.Errorf("%s; next: %s", report.Finding.Says, report.Finding.Remedy)
 		}

@@ -22,7 +22,7 @@ func TestMeasure(t *testing.T) {
 	}
 	toHost := connectivity.Load{Echo: netip.AddrPortFrom(host, connectivity.EchoPort), Discard: netip.AddrPortFrom(host, connectivity.DiscardPort)}
 	fromPod := connectivity.Load{FromPod: true, Echo: netip.MustParseAddrPort("127.0.0.1:7"), Discard: netip.MustParseAddrPort("127.0.0.1:9")}
-	got, err := pod.Measure(t.Context(), w.Host, []connectivity.Load{toHost, fromPod}, 100*time.Millisecond)
+	got, err := pod.Measure(t.Context(), w.Host, "", []connectivity.Load{toHost, fromPod}, 100*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestMeasure(t *testing.T) {
 	if err := servers.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := pod.Measure(t.Context(), w.Host, nil, time.Hour); err == nil || !strings.Contains(err.Error(), "up to 10s") {
+	if _, err := pod.Measure(t.Context(), w.Host, "", nil, time.Hour); err == nil || !strings.Contains(err.Error(), "up to 10s") {
 		t.Errorf("measured for an hour: %v", err)
 	}
 }

@@ -15,7 +15,9 @@ import (
 	types "github.com/containernetworking/cni/pkg/types/100"
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/cri"
+	"github.com/muster-project/muster/underlay"
 )
 
 // network is a namespace's connection to the pod network, created with the
@@ -30,6 +32,7 @@ type network struct {
 type config struct {
 	ID, Interface, Source string
 	PluginDirs            []string
+	Reserved              connectivity.Reservation `json:",omitempty"`
 }
 
 const configFile = "network.json"
@@ -37,11 +40,12 @@ const configFile = "network.json"
 // join connects a namespace to the pod network. It stores the configuration
 // before, because a killed process leaves an address allocated, which the next
 // one releases.
-func join(ctx context.Context, dir, id string, ns *namespace, conf cri.CNI) (*network, []netip.Addr, error) {
-	n := &network{dir: filepath.Join(dir, id), config: config{ID: id, PluginDirs: conf.PluginDirs}}
-	for _, c := range conf.Networks {
-		if c.IFName != "lo" {
-			n.config.Interface, n.config.Source = c.IFName, c.Config.Source
+func join(ctx context.Context, dir string, c config, ns *namespace, conf cri.CNI) (*network, []netip.Addr, error) {
+	c.PluginDirs = conf.PluginDirs
+	n := &network{dir: filepath.Join(dir, c.ID), config: c}
+	for _, one := range conf.Networks {
+		if one.IFName != "lo" {
+			n.config.Interface, n.config.Source = one.IFName, one.Config.Source
 		}
 	}
 	if err := n.note(); err != nil {
@@ -73,7 +77,11 @@ func (n *network) plugins() *libcni.CNIConfig {
 }
 
 func (n *network) runtime(path string) *libcni.RuntimeConf {
-	return &libcni.RuntimeConf{ContainerID: n.config.ID, NetNS: path, IfName: n.config.Interface}
+	conf := &libcni.RuntimeConf{ContainerID: n.config.ID, NetNS: path, IfName: n.config.Interface}
+	if n.config.Reserved != "" {
+		conf.Args, conf.CapabilityArgs = underlay.TestPod(string(n.config.Reserved))
+	}
+	return conf
 }
 
 // note stores the configuration and locks it.

@@ -28,8 +28,6 @@ import (
 )
 
 const (
-	// notes is the directory with the configuration of current tests.
-	notes = "/run/muster/test-pods"
 	// startTime is how long the runtime may take for one sandbox: 2 s on a busy
 	// host, and half a minute on an overloaded one.
 	startTime = 45 * time.Second
@@ -48,23 +46,26 @@ type Pod struct {
 
 // Start tries to start a pod. It returns nil and the reason, or a Pod whose
 // network works.
-func Start(ctx context.Context, h *host.Host) (*Pod, diagnose.Pod) {
+func Start(ctx context.Context, h *host.Host, reserved connectivity.Reservation) (*Pod, diagnose.Pod) {
 	if f := diagnose.Local(ctx, h); f != nil {
 		return nil, diagnose.Pod{Finding: f}
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	runtime := cri.New(h.Path(templates.ContainerdSocket))
-	id := "muster-test-" + strings.ToLower(rand.Text()[:8])
+	id := NewName()
 	if err := sandbox(ctx, runtime, id); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(err.Error())}
 	}
 	p := &Pod{host: h}
-	if err := p.connect(ctx, runtime, id); err != nil {
+	if err := p.connect(ctx, runtime, config{ID: id, Reserved: reserved}); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod gets a network here: %v", errors.Join(err, p.Close(ctx))))}
 	}
 	return p, diagnose.Pod{Addresses: p.addresses}
 }
+
+// NewName returns a name for an object of a test, which no other one has.
+func NewName() string { return "muster-test-" + strings.ToLower(rand.Text()[:8]) }
 
 // sandbox starts a sandbox with the runtime, and removes it.
 func sandbox(ctx context.Context, runtime *cri.Client, name string) error {
@@ -80,19 +81,19 @@ func sandbox(ctx context.Context, runtime *cri.Client, name string) error {
 	return nil
 }
 
-func (p *Pod) connect(ctx context.Context, runtime *cri.Client, id string) error {
+func (p *Pod) connect(ctx context.Context, runtime *cri.Client, c config) error {
 	status, err := runtime.Status(ctx)
 	if err != nil {
 		return err
 	}
-	dir := p.host.Path(notes)
+	dir := p.host.Path(templates.TestPodsDir)
 	if err := sweep(ctx, dir); err != nil {
 		return fmt.Errorf("remove what an earlier test left: %w", err)
 	}
 	if p.ns, err = newNamespace(); err != nil {
 		return err
 	}
-	if p.network, p.addresses, err = join(ctx, dir, id, p.ns, status.CNI); err != nil {
+	if p.network, p.addresses, err = join(ctx, dir, c, p.ns, status.CNI); err != nil {
 		return err
 	}
 	for _, a := range p.addresses {

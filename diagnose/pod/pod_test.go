@@ -142,7 +142,7 @@ func TestPod(t *testing.T) {
 	// What a process left that was killed.
 	w.Write("/run/muster/test-pods/old/network.json", 0o600, `{"ID": "old", "Interface": "eth0", "PluginDirs": ["`+w.plugins+
 		`"], "Source": "{\"cniVersion\": \"1.0.0\", \"name\": \"test\", \"plugins\": [{\"type\": \"loop\"}]}"}`)
-	p, report := pod.Start(t.Context(), w.Host)
+	p, report := pod.Start(t.Context(), w.Host, "")
 	if p == nil || report.Finding != nil || len(report.Addresses) != 1 {
 		t.Fatalf("%+v", report.Finding)
 	}
@@ -170,12 +170,12 @@ func TestPod(t *testing.T) {
 func TestPodThatDoesNotStart(t *testing.T) {
 	w := newWorld(t)
 	t.Setenv("REFUSE", "1")
-	p, report := pod.Start(t.Context(), w.Host)
+	p, report := pod.Start(t.Context(), w.Host, "")
 	if p != nil || report.Finding == nil || !strings.Contains(report.Finding.Says, "already has an IP address") || w.left() != 0 {
 		t.Errorf("%+v, %d left", report.Finding, w.left())
 	}
 	w.runtime.Refuses = `failed to setup network for sandbox "x": plugin type="flannel" failed`
-	if p, report = pod.Start(t.Context(), w.Host); p != nil || report.Finding == nil || report.Finding.Fault != "cni-broken" {
+	if p, report = pod.Start(t.Context(), w.Host, ""); p != nil || report.Finding == nil || report.Finding.Fault != "cni-broken" {
 		t.Errorf("%+v", report.Finding)
 	}
 }

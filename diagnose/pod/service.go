@@ -4,7 +4,6 @@ package pod
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,7 +38,7 @@ type Service struct {
 // StartService creates a Service for test pods, headless or of the type NodePort. Close deletes it, and
 // what there is of it after an error.
 func StartService(ctx context.Context, h *host.Host, as host.Credentials, endpoints []netip.Addr, headless bool) (*Service, connectivity.Service, error) {
-	s := &Service{host: h, as: as, name: "muster-test-" + strings.ToLower(rand.Text()[:8])}
+	s := &Service{host: h, as: as, name: NewName()}
 	created, err := s.create(ctx, endpoints, headless)
 	return s, created, err
 }
