@@ -70,7 +70,21 @@ func HostFirewall(inv inventory.Inventory, host inventory.Host) (input, forward 
 	for _, cidr := range inv.Network.Services {
 		input = append(input, Accept{To: cidr, For: "Services"})
 	}
+	// IPVS receives packets as those for the host.
+	for _, pool := range inv.LoadBalancer.Addresses {
+		for _, p := range pool.Prefixes() {
+			input = append(input, Accept{To: p, For: "load balancer"})
+		}
+	}
 	return input, forward
+}
+
+// missingRules returns a comment on rules that muster does not know, or "".
+func missingRules(inv inventory.Inventory, host inventory.Host) string {
+	if inv.Network.CNI != inventory.CustomCNI || !host.IsNode() {
+		return ""
+	}
+	return "# Add the ports that your pod network uses between nodes, such as UDP 8472 and TCP 4240 (Cilium)\n# or UDP 4789 and TCP 5473 (Calico): without them pods reach no other node.\n"
 }
 
 // Nftables returns the rules of a host's own firewall, as nft reads them in its chains with the hooks
@@ -78,6 +92,7 @@ func HostFirewall(inv inventory.Inventory, host inventory.Host) (input, forward 
 func Nftables(inv inventory.Inventory, host inventory.Host) string {
 	input, forward := HostFirewall(inv, host)
 	var out strings.Builder
+	out.WriteString(missingRules(inv, host))
 	fmt.Fprintf(&out, "# %s: in the chain with the hook input\n", host.Name)
 	out.WriteString("ct state established,related accept\niif lo accept\nmeta l4proto { icmp, ipv6-icmp } accept\n")
 	for _, a := range input {
@@ -130,7 +145,7 @@ func texts(prefixes []netip.Prefix) []string {
 // firewalld itself.
 func Firewalld(inv inventory.Inventory, host inventory.Host) string {
 	input, forward := HostFirewall(inv, host)
-	out := fmt.Sprintf("# %s: run this there as root, and again when the hosts of the cluster have changed\nset -e\n", host.Name)
+	out := missingRules(inv, host) + fmt.Sprintf("# %s: run this there as root, and again when the hosts of the cluster have changed\nset -e\n", host.Name)
 	out += policy("muster-host", "what this host of the cluster accepts", "HOST", input)
 	if len(forward) > 0 {
 		out += policy("muster-pods", "packets that this host forwards for pods", "ANY", forward)

@@ -25,7 +25,7 @@ type Ports struct {
 // PortRule is a port that has to be open.
 type PortRule struct {
 	From    string `json:"from"`    // a group of hosts, or clients that are none
-	To      string `json:"to"`      // a group of hosts
+	To      string `json:"to"`      // a group of hosts, an address, or "FIRST to LAST"
 	Network string `json:"network"` // tcp, udp, or any
 	Ports   string `json:"ports"`   // one or a range; empty is all
 	For     string `json:"for"`
@@ -44,7 +44,7 @@ type opening struct {
 	reason         string
 }
 
-// group are hosts; a group without hosts are clients that are none.
+// group are hosts; a group without hosts are other machines, or addresses.
 type group struct {
 	name  string
 	hosts []inventory.Host
@@ -72,9 +72,6 @@ func groupOf(inv inventory.Inventory, roles, without []inventory.Role) group {
 	return g
 }
 
-// nodePorts are those of Services (k8s.io/kubernetes/pkg/kubeapiserver/options).
-const nodePorts = "30000-32767"
-
 // openings returns all rules of a cluster: those between its hosts by the ports of its services,
 // and those for others.
 func openings(inv inventory.Inventory) []opening {
@@ -93,16 +90,34 @@ func openings(inv inventory.Inventory) []opening {
 		}
 	}
 	nodes := groupOf(inv, []inventory.Role{inventory.ControlPlane, inventory.Worker}, nil)
-	if inv.Network.Encapsulation != inventory.Always && len(nodes.hosts) > 1 {
+	if inv.Network.Encapsulation != inventory.Always && inv.Network.Backend != inventory.WireGuard && len(nodes.hosts) > 1 {
 		all = append(all, opening{nodes, nodes, "any", "", "packets between pods, with their own addresses"})
 	}
-	all = append(append(all, sshOpenings(inv)...), ingressOpenings(inv)...)
+	all = slices.Concat(all, sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
 	return append(all,
 		opening{group{name: "clients of the API"}, groupOf(inv, []inventory.Role{inventory.ControlPlane}, nil), "tcp", strconv.Itoa(services.APIPort), "kubectl and others"},
-		opening{group{name: "clients of Services"}, nodes, "tcp", nodePorts, "NodePorts"},
-		opening{group{name: "clients of Services"}, nodes, "udp", nodePorts, "NodePorts"},
+		opening{group{name: "clients of Services"}, nodes, "tcp", inv.Settings.NodePorts(), "NodePorts"},
+		opening{group{name: "clients of Services"}, nodes, "udp", inv.Settings.NodePorts(), "NodePorts"},
 	)
 }
+
+// addressOpenings returns the rules for addresses that no host has, and for the routers that learn them.
+func addressOpenings(inv inventory.Inventory, nodes group) []opening {
+	var all []opening
+	for _, r := range inv.LoadBalancer.Addresses {
+		all = append(all, opening{group{name: "clients of Services"}, group{name: rangeName(r)}, "any", "", "load balancer: the ports of your Services"})
+	}
+	for _, peer := range inv.LoadBalancer.BGP.Peers {
+		all = append(all, opening{nodes, group{name: peer.Address.String()}, "tcp", strconv.Itoa(peer.Port), "BGP"})
+	}
+	for _, r := range inv.Network.Underlay.Addresses {
+		all = append(all, opening{group{name: "clients of pods"}, group{name: rangeName(r)}, "any", "", "underlay: the ports of your pods"})
+	}
+	return all
+}
+
+// rangeName has spaces, at which a table can break it.
+func rangeName(r inventory.AddressRange) string { return r.First.String() + " to " + r.Last.String() }
 
 // ingressOpenings returns the rules for the add-on ingress.
 func ingressOpenings(inv inventory.Inventory) []opening {

@@ -18,6 +18,8 @@ cluster: demo
 kubernetes: 1.36.3
 api: {endpoint: "192.0.2.1:6443"}
 network: {pods: [10.244.0.0/16, "fd00:244::/48"], services: [10.96.0.0/16, "fd00:96::/112"]}
+loadBalancer: {addresses: [192.0.2.200-192.0.2.210], bgp: {asn: 64513, peers: [{address: 192.0.2.254, asn: 64512}]}}
+arguments: {kube-apiserver: {service-node-port-range: 20000-32767}}
 addons: {ingress: {nodeSelector: [edge=yes]}}
 hosts:
 - {name: cp-1, address: [192.0.2.1, "2001:db8::1"], roles: [control-plane]}
