@@ -14,8 +14,8 @@ import (
 const Masked = "[masked]"
 
 // sensitive matches names of what has a secret as its value.
-const sensitive = `(?i:pass(?:word|wd|phrase)|\bpass\b|pwd|secret|token|credential|cookie|api[-_]?key|auth[-_]?key|access[-_]?key|` +
-	`private[-_]?key|encryption[-_]?key|shared[-_]?key|key[-_]data|\bpsk\b|\bauth\b)`
+const sensitive = `(?i:pass(?:word|wd|phrase)|(?:\b|_)(?:pass|psk|auth)(?:\b|_)|_key\b|pwd|secret|token|credential|cookie|api[-_]?key|auth[-_]?key|access[-_]?key|` +
+	`private[-_]?key|encryption[-_]?key|shared[-_]?key|key[-_]data)`
 
 // name matches a whole name with a sensitive part.
 const name = `[\w.-]*` + sensitive + `[\w.-]*`
@@ -44,13 +44,15 @@ var patterns = []pattern{
 	{regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]*PRIVATE KEY.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|\z)`), Masked},
 	{regexp.MustCompile(`(?:[^\n]*[A-Za-z0-9+/=]{16,}\s*\n)*(?:[^\n]*\n)?[^\n]*-----END [A-Z0-9 ]*PRIVATE KEY-----`), Masked},
 	{regexp.MustCompile(`AGE-SECRET-KEY-[^\s"']+`), Masked},
-	{regexp.MustCompile(`\beyJ[\w+/=-]{6,}\.[\w+/=-]+(?:\.[\w+/=-]*)?`), Masked},                                           // JSON Web Token
-	{regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`), Masked},                                                          // bootstrap token
-	{regexp.MustCompile(`\$(?:[0-9a-z]{1,2}|argon2\w+|scrypt)\$[^\s"':]{8,}`), Masked},                                     // crypt(5)
-	{regexp.MustCompile(`(?i)\b(authorization["']?[ \t]*[:=][ \t]*["'\[]*(?:[a-z]+[ \t]+)?)[^\s"'\],]+`), "${1}" + Masked}, // header
-	{regexp.MustCompile(`(?i)\b(bearer[ \t:=]+)[^\s"',;]+`), "${1}" + Masked},                                              // RFC 6750
-	{regexp.MustCompile(`(?i)\b(basic[ \t]+)[a-z0-9+/]{6,}={0,2}`), "${1}" + Masked},                                       // RFC 7617
-	{regexp.MustCompile(`([A-Za-z][\w+.-]*://[^\s/:@"']*:)[^\s"']+@`), "${1}" + Masked + "@"},                              // URL with a password
+	{regexp.MustCompile(`\beyJ[\w+/=-]{6,}\.[\w+/=-]+(?:\.[\w+/=-]*)?`), Masked},                                                   // JSON Web Token
+	{regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`), Masked},                                                                  // bootstrap token
+	{regexp.MustCompile(`\$(?:[0-9a-z]{1,2}|argon2\w+|scrypt)\$[^\s"':]{8,}`), Masked},                                             // crypt(5)
+	{regexp.MustCompile(`(?i)\b(authorization["']?[ \t]*[:=][ \t]*["'\[]*(?:[a-z]+[ \t]+)?)[^\s"'\],]+`), "${1}" + Masked},         // header
+	{regexp.MustCompile(`(?i)\b(bearer[ \t:=]+)[^\s"',;]+`), "${1}" + Masked},                                                      // RFC 6750
+	{regexp.MustCompile(`(?i)\b(basic[ \t]+)[a-z0-9+/]{6,}={0,2}`), "${1}" + Masked},                                               // RFC 7617
+	{regexp.MustCompile(`([A-Za-z][\w+.-]*://[^\s/:@"']*:)[^\s"']+@`), "${1}" + Masked + "@"},                                      // URL with a password
+	{regexp.MustCompile(`(?i)((?:webhook|watchdog|url)["']?[ \t]*[:=][ \t]*["']?https?://[^\s/"']+/)[^\s"',}]+`), "${1}" + Masked}, // its path is the password of many webhooks
+	{regexp.MustCompile(`\b(auth_pass[ \t]+)\S+`), "${1}" + Masked},                                                                // keepalived.conf(5)
 }
 
 var (
