@@ -19,8 +19,9 @@ type FlanneldUnit struct {
 	// Addresses are the host's, at most one per family. All are on the interface that
 	// flannel uses for the pod network.
 	Addresses []netip.Addr
-	// Underlay is as in CNIConflist.
+	// Underlay and Headroom are as in CNIConflist.
 	Underlay bool
+	Headroom int
 }
 
 // Render returns the unit file.
@@ -55,7 +56,8 @@ func (u FlanneldUnit) Render() ([]byte, error) {
 		BinDir, NodeNameEnv, SubnetEnv, CNIConflist string
 		Args, Credentials                           []string
 		Underlay                                    bool
-	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CNIConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay})
+		Headroom                                    int
+	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CNIConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
 }
 
 // credentials returns the files with which a client authenticates to the API.
@@ -130,9 +132,14 @@ type CNIConflist struct {
 	Subnets []netip.Prefix
 	// MTU is that of the pod network in bytes; 0 means the kernel's default.
 	MTU int
+	// Headroom is how many bytes less than MTU pods get.
+	Headroom int
 	// Underlay is set if pods may get addresses of the machines' network instead.
 	Underlay bool
 }
+
+// PodMTU returns the MTU of pods in bytes; 0 means the kernel's default.
+func (c CNIConflist) PodMTU() int { return max(c.MTU-c.Headroom, 0) }
 
 type conflist struct {
 	CNIVersion string   `json:"cniVersion"`
@@ -178,7 +185,7 @@ func (c CNIConflist) Render() ([]byte, error) {
 		ranges = append(ranges, []subnet{{p.Masked().String()}})
 	}
 	plugins := []plugin{{
-		Type: "bridge", Bridge: PodBridge, MTU: c.MTU,
+		Type: "bridge", Bridge: PodBridge, MTU: c.PodMTU(),
 		// Packets of a pod that connects to itself through its Service leave and enter by the
 		// same port of the bridge.
 		HairpinMode: true, IsGateway: true, IsDefaultGateway: true,
@@ -218,6 +225,8 @@ type Reconciler struct {
 	Settings          []Setting
 	// Underlay is set if pods may have addresses of the machines' network.
 	Underlay *Underlay `json:",omitempty"`
+	// Headroom is as in CNIConflist.
+	Headroom int `json:",omitempty"`
 	// OnlySettings is set if another program than flannel owns the pod network.
 	OnlySettings bool `json:",omitempty"`
 }

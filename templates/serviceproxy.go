@@ -74,9 +74,12 @@ func (c ProxierConfig) Render() ([]byte, error) {
 	}
 	return render("proxier.yaml.tmpl", struct {
 		Mode, Kubeconfig, NodeName, ClusterCIDR, BindAddress, Healthz, Metrics, Scheduler, Bridge string
+		StrictARP                                                                                 bool
 	}{
 		Mode: cmp.Or(c.Mode, "ipvs"), Kubeconfig: ProxierConf, NodeName: c.Node, ClusterCIDR: joinStringers(c.PodCIDRs),
 		BindAddress: bind, Healthz: net.JoinHostPort(bind, "10256"), Metrics: ProxyMetrics, Scheduler: "rr", Bridge: bridge,
+		// In this mode each node has all addresses of Services, and would answer ARP for those of a load balancer.
+		StrictARP: c.Mode == "ipvs",
 	})
 }
 

@@ -58,7 +58,7 @@ func (r *Reconciler) network() (*templates.CNIConflist, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", templates.FlannelSubnetEnv, err)
 	}
-	conf.Underlay = r.Config.Underlay != nil
+	conf.Underlay, conf.Headroom = r.Config.Underlay != nil, r.Config.Headroom
 	return &conf, nil
 }
 
@@ -111,7 +111,7 @@ func (r *Reconciler) bridge(context.Context) ([]string, error) {
 			return repaired, podsErr
 		}
 		mac := pods[0].mac(templates.PodBridge) // the pods' neighbour tables have this address
-		what, err := done(r.Kernel.CreateBridge(templates.PodBridge, mac, conf.MTU), "create the bridge %s", templates.PodBridge)
+		what, err := done(r.Kernel.CreateBridge(templates.PodBridge, mac, conf.PodMTU()), "create the bridge %s", templates.PodBridge)
 		if err != nil {
 			return repaired, err
 		}

@@ -25,6 +25,7 @@ func cniConfig(_ context.Context, args []string, _ io.Reader, _ io.Writer) error
 	subnetEnv := flags.String("subnet-env", templates.FlannelSubnetEnv, "file that flanneld writes")
 	out := flags.String("out", templates.CNIConflistPath, "CNI configuration to write")
 	underlay := flags.Bool("underlay", false, "pods may have addresses of the machines' network")
+	headroom := flags.Int("headroom", 0, "`bytes` by which the MTU of pods is less than flannel's")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func cniConfig(_ context.Context, args []string, _ io.Reader, _ io.Writer) error
 	if err != nil {
 		return fmt.Errorf("%s: %w", *subnetEnv, err)
 	}
-	conf.Underlay = *underlay
+	conf.Underlay, conf.Headroom = *underlay, *headroom
 	data, err := conf.Render()
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@
 package cni
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -128,7 +129,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 			Networks: c.Network.Pods, Backend: c.Network.Backend, AlwaysEncapsulate: c.Network.Encapsulation == inventory.Always,
 		}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.FlanneldService), Template: templates.FlanneldUnit{
-			Node: h.Name, Addresses: h.Addresses(), Underlay: c.Network.CNI == inventory.UnderlayCNI,
+			Node: h.Name, Addresses: h.Addresses(), Underlay: c.Network.CNI == inventory.UnderlayCNI, Headroom: headroom(c.Network),
 		}},
 	)
 	if err != nil {
@@ -137,13 +138,22 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	return append(append(step.List{kubeconfig}, files...), c.Start(h, services.Flanneld())...), nil
 }
 
+// headroom returns how many bytes a tunnel needs that flannel does not subtract from the MTU: it counts 50 for
+// VXLAN (pkg/backend/vxlan, encapOverhead), and over IPv6 these are 70 (VXLAN6_HEADROOM in Linux).
+func headroom(n inventory.Network) int {
+	if n.Backend == inventory.VXLAN && slices.ContainsFunc(n.Pods, func(p netip.Prefix) bool { return p.Addr().Is6() }) {
+		return 20
+	}
+	return 0
+}
+
 // reconciler returns the steps for muster's reconciler. It starts before flannel, so
 // that the first pod's traffic is masqueraded.
 func reconciler(c phases.Cluster, h inventory.Host) (step.List, error) {
 	config := templates.Reconciler{
 		Node: h.Name, Server: phases.AnyServer(), Networks: c.Network.Pods,
 		AlwaysEncapsulate: c.Network.Encapsulation == inventory.Always, Settings: c.Sysctl().Settings(),
-		OnlySettings: c.Network.CNI == inventory.CustomCNI,
+		OnlySettings: c.Network.CNI == inventory.CustomCNI, Headroom: headroom(c.Network),
 	}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		config.Underlay = &templates.Underlay{Own: h.Address, Network: c.Network.Underlay}
