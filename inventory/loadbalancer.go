@@ -21,6 +21,9 @@ type LoadBalancer struct {
 // AddressRange has all addresses from First to Last, which are of one IP family.
 type AddressRange struct{ First, Last netip.Addr }
 
+// RangeOf returns all addresses of a network.
+func RangeOf(p netip.Prefix) AddressRange { return AddressRange{p.Masked().Addr(), lastAddress(p)} }
+
 // String returns both addresses with a hyphen, as MetalLB reads them.
 func (r AddressRange) String() string { return r.First.String() + "-" + r.Last.String() }
 
@@ -104,7 +107,7 @@ func (r *reader) addressRange(v value, to []rangeText) []rangeText {
 // parseRange does not check whether the addresses belong together.
 func parseRange(s string) (r AddressRange, ok bool) {
 	if p, err := netip.ParsePrefix(s); err == nil {
-		return AddressRange{p.Masked().Addr(), lastAddress(p)}, !p.Addr().Is4In6()
+		return RangeOf(p), !p.Addr().Is4In6()
 	}
 	first, last, several := strings.Cut(s, "-")
 	if !several {

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -236,6 +237,9 @@ func (a *Allocator) assign(ctx context.Context, p pod, f family, s state) error 
 		}
 		if _, err = a.API.Call(ctx, a.As, request); err == nil {
 			a.Logf("the pod %s has the address %s", p, address)
+			if p.Metadata.Annotations.Fixed == "true" && p.set() == "" {
+				return a.warn(ctx, p, "NoFixedAddress", "only pods of StatefulSets keep their addresses: the pod that replaces this one gets another one")
+			}
 			return nil
 		} else if !host.IsConflict(err) {
 			return fmt.Errorf("reserve %s for the pod %s: %w", address, p, err)
@@ -280,10 +284,19 @@ func (a *Allocator) report(ctx context.Context, p pod, f family) error {
 	}
 	message := fmt.Sprintf("all %s addresses for pods are in use: add some to network.underlay.addresses in the inventory and run `muster apply`, "+
 		"or end pods that need none", f)
+	if err := a.warn(ctx, p, "NoAddress", message); err != nil {
+		return err
+	}
+	remember(&a.exhausted, p.Metadata.UID)
+	return nil
+}
+
+// warn creates an Event of a pod, once for each reason.
+func (a *Allocator) warn(ctx context.Context, p pod, reason, message string) error {
 	now := time.Now().UTC().Format(time.RFC3339)
 	event, err := json.Marshal(map[string]any{
-		"apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": "NoAddress", "message": message,
-		"metadata":       metadata{Namespace: p.Metadata.Namespace, Name: "no-address-" + p.Metadata.UID},
+		"apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": reason, "message": message,
+		"metadata":       metadata{Namespace: p.Metadata.Namespace, Name: strings.ToLower(reason) + "-" + p.Metadata.UID},
 		"involvedObject": map[string]string{"apiVersion": "v1", "kind": "Pod", "namespace": p.Metadata.Namespace, "name": p.Metadata.Name, "uid": p.Metadata.UID},
 		"source":         map[string]string{"component": manager}, "count": 1, "firstTimestamp": now, "lastTimestamp": now,
 	})
@@ -294,9 +307,8 @@ func (a *Allocator) report(ctx context.Context, p pod, f family) error {
 		Method: http.MethodPost, Path: "/api/v1/namespaces/" + p.Metadata.Namespace + "/events", ContentType: "application/json", Body: event,
 	})
 	if err != nil && !host.IsConflict(err) { // another allocator has reported it
-		return fmt.Errorf("report that the pod %s has no address: %w", p, err)
+		return fmt.Errorf("create the Event %s of the pod %s: %w", reason, p, err)
 	}
-	a.Logf("the pod %s has no address: %s", p, message)
-	remember(&a.exhausted, p.Metadata.UID)
+	a.Logf("the pod %s: %s", p, message)
 	return nil
 }

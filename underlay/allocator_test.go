@@ -329,3 +329,12 @@ func TestFree(t *testing.T) {
 		}
 	}
 }
+
+func TestFixedAddressOfAnotherWorkload(t *testing.T) {
+	s := newServer()
+	s.runs("shop/web", "1", "", annotations{Fixed: "true"})
+	newAllocator(t, s, "192.0.2.1-192.0.2.3").pass(t, s)
+	if len(s.given()) != 1 || len(s.events) != 1 || !strings.Contains(s.events[0], "only pods of StatefulSets") {
+		t.Errorf("addresses %v, events %v", s.given(), s.events)
+	}
+}

@@ -81,7 +81,7 @@ var checks = []check{
 		"api.vip in a subnet of the control plane's interface", "write an unused address of that subnet in the inventory (api: vip): clients cannot reach an address of another subnet there"},
 	{"load-balancer", Warning, strayPool,
 		"loadBalancer.addresses in a subnet of each node", "write unused addresses of the nodes' subnet in the inventory, or announce the addresses to routers (loadBalancer: bgp). Where only some nodes have the subnet, give the others the label node.kubernetes.io/exclude-from-external-load-balancers"},
-	{"underlay", Error, func(s subject) string { return stray(s, s.inventory.Network.Underlay.Addresses) },
+	{"underlay", Error, strayUnderlay,
 		"network.underlay.addresses in a subnet of each node", "write unused addresses of the nodes' subnet in the inventory: the nodes answer ARP and ND requests for them, which reach only machines there"},
 	{"networks", Error, overlaps,
 		"networks for pods and Services that overlap with no network of the host",

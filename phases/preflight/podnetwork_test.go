@@ -46,7 +46,10 @@ func TestHostGatewayNeedsOneSubnet(t *testing.T) {
 func TestUnderlayIsInTheSubnetOfNodes(t *testing.T) {
 	f := fit()
 	f.Routes = []facts.Route{{To: netip.MustParsePrefix("192.0.2.0/24"), Device: "eth0"}}
-	for first, want := range map[string]string{"192.0.2.100": "", "198.51.100.7": "in no subnet of the host: 198.51.100.7-198.51.100.7"} {
+	for first, want := range map[string]string{
+		"192.0.2.100": "", "198.51.100.7": "in no subnet of the host: 198.51.100.7-198.51.100.7",
+		"192.0.2.255": "192.0.2.255 is the first or last address of 192.0.2.0/24, which no pod can use",
+	} {
 		a := netip.MustParseAddr(first)
 		n := inventory.Network{CNI: inventory.UnderlayCNI, Underlay: inventory.Underlay{Addresses: []inventory.AddressRange{{First: a, Last: a}}}}
 		if found := findings(n, f, host("h", worker)); found["underlay"] != want {

@@ -37,6 +37,24 @@ func strayPool(s subject) string {
 	return ""
 }
 
+// strayUnderlay finds addresses for pods that are in no subnet of the node, or that no machine of its
+// subnet can have.
+func strayUnderlay(s subject) string {
+	underlay := s.inventory.Network.Underlay
+	for _, r := range s.facts.Routes {
+		if r.Via != "" || !r.To.Contains(s.host.Address) || !r.To.Addr().Is4() || r.To.Bits() == 0 || r.To.Bits() > 30 { // RFC 3021
+			continue
+		}
+		subnet := inventory.RangeOf(r.To)
+		for _, a := range []netip.Addr{subnet.First, subnet.Last} {
+			if underlay.Has(a) {
+				return fmt.Sprintf("%s is the first or last address of %s, which no pod can use", a, r.To)
+			}
+		}
+	}
+	return stray(s, underlay.Addresses)
+}
+
 // stray finds addresses that are in no subnet of the node.
 func stray(s subject, ranges []inventory.AddressRange) string {
 	direct := func(first, last netip.Addr) bool {
