@@ -22,6 +22,10 @@ func (c *Cluster) InPod(ctx context.Context, namespace, name string, out, errOut
 		return err
 	}
 	host := pod.Spec.NodeName
+	if len(argv) == 0 && pod.Spec.HostNetwork {
+		return fmt.Errorf("pod %s/%s uses the network of %s, whose packets include those that carry the capture: leave them out with "+
+			"`muster netns %[1]s/%[2]s -- tcpdump -U -w - not port 22`", namespace, name, host)
+	}
 	link, err := c.Pool.Link(ctx, host)
 	if err != nil {
 		return fmt.Errorf("%s: %w", host, err)

@@ -9,6 +9,7 @@ type Pod struct {
 	Metadata Meta
 	Spec     struct {
 		NodeName                   string
+		HostNetwork                bool
 		Containers, InitContainers []ContainerSpec
 		Volumes                    []Volume
 	}
