@@ -6,14 +6,22 @@ package scenarios
 
 import (
 	"context"
+	"fmt"
+	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/lab"
 )
 
 // TestChoices changes the lines that select the network between hosts, the service proxy and the
-// shim in a running cluster, while a client uses a Service.
+// shim in a running cluster, while clients use a Service.
 func TestChoices(t *testing.T) {
 	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-choices", Machines: lab.Standard(1, 2, 0, 1536)})
@@ -21,41 +29,108 @@ func TestChoices(t *testing.T) {
 	u.muster(t, "sample")
 	u.hello(t)
 	line := "\n"
-	for _, c := range []struct{ name, line string }{
-		{"to host-gw", "\nnetwork: {backend: host-gw}\n"},
-		{"to wireguard", "\nnetwork: {backend: wireguard}\n"},
-		{"back to vxlan", "\n"},
-		{"to kube-proxy", "\nnetwork: {proxy: kube-proxy}\n"},
-		{"to runc", "\nshim: runc\n"},
-		{"back to muster", "\n"},
+	for _, c := range []struct {
+		name, line string
+		link       string // by which packets for pods leave a host
+		mtu        int
+		programs   string // the proxy and the shim that run after a reboot
+	}{
+		{"to tunnels", "\nnetwork: {encapsulation: always}\n", "flannel.1", 1450, "containerd-shim-muster-v2 muster-proxier"},
+		{"to host-gw", "\nnetwork: {backend: host-gw}\n", "vec0", 1500, "containerd-shim-muster-v2 muster-proxier"},
+		{"to wireguard", "\nnetwork: {backend: wireguard}\n", "flannel-wg", 1420, "containerd-shim-muster-v2 muster-proxier"},
+		{"to vxlan, kube-proxy and runc", "\nnetwork: {proxy: kube-proxy}\nshim: runc\n", "vec0", 1450, "containerd-shim-runc-v2 kube-proxy"},
+		{"back to muster", "\n", "vec0", 1450, "containerd-shim-muster-v2 muster-proxier"},
 	} {
 		u.edit(t, line+"hosts:\n", c.line+"hosts:\n")
 		line = c.line
-		if !t.Run(c.name, u.changeUnderLoad) {
+		ok := t.Run(c.name, func(t *testing.T) {
+			u.changeUnderLoad(t)
+			u.services(t)
+			u.routesReturn(t, c.link)
+			if left := u.on(t, "w-1", "nft list tables"); !strings.Contains(c.line, "kube-proxy") && strings.Contains(left, "kube-proxy") {
+				t.Errorf("rules of kube-proxy are left: %s", left)
+			}
+			u.rebootWorkers(t)
+			u.allConnect(t, c.mtu, "w-1", "w-2")
+			const programs = `ps -eo args | grep -oE '^/[^ ]*/(containerd-shim-[a-z]+-v2|kube-proxy|muster-proxier)\b' | sed 's,.*/,,' | sort -u | xargs`
+			if got := u.on(t, "w-1", programs); got != c.programs {
+				t.Errorf("%s run, want %s", got, c.programs)
+			}
+		})
+		if !ok {
 			t.FailNow()
 		}
 	}
 }
 
-// changeUnderLoad applies the inventory. Pods and hosts reach pods on other hosts afterwards.
+// changeUnderLoad applies the inventory, while one client makes new connections and another one keeps its own.
 func (u *user) changeUnderLoad(t *testing.T) {
+	const address = "10.77.0.21:30080"
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	visited := make(chan string, 1)
-	go func() { visited <- u.visit(ctx, "10.77.0.21:30080") }()
+	visited, kept := make(chan outage.Outage, 1), make(chan outage.Outage, 1)
+	var connections atomic.Int32
+	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: &http.Transport{
+		MaxConnsPerHost: 1,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			connections.Add(1)
+			return u.lab.Dial(ctx, address)
+		},
+	}}
+	defer client.CloseIdleConnections()
+	go func() { visited <- u.load(ctx, address, 20) }()
+	go func() { kept <- outage.Load(ctx, client, "http://"+address+"/hostname", 2) }()
 	r := u.muster(t, "apply")
 	stop()
 	t.Log(r)
 	if strings.Contains(r.stdout, "nothing written") {
 		t.Error("nothing has changed")
 	}
-	if failed := <-visited; failed != "" {
-		t.Error(failed)
+	for what, o := range map[string]outage.Outage{"new connections": <-visited, "one connection": <-kept} {
+		if t.Logf("%s: %s", what, o); len(o.Failed) > 0 {
+			t.Fail()
+		}
 	}
+	if n := connections.Load(); n != 1 {
+		t.Errorf("the client has lost its connection %d times", n-1)
+	}
+	client.CloseIdleConnections()
 	u.applyNothing(t, "cp-1", "w-1", "w-2")
-	u.podsReachPods(t)
-	clusterIP := u.kubectl(t, "get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")
-	for range 4 { // both pods
-		u.on(t, "cp-1", "curl -sSf -m 30 http://"+clusterIP+"/hostname")
+}
+
+// routesReturn deletes the routes to pods on w-1.
+func (u *user) routesReturn(t *testing.T, link string) {
+	pods := u.hello(t)
+	other := pods[0]
+	if other.node == "w-1" {
+		other = pods[1]
 	}
+	u.on(t, "w-1", "ip route flush root 10.244.0.0/16")
+	eventually(t, 30*time.Second, "the route to the pod on w-2 returns", func() error {
+		if got := u.on(t, "w-1", "ip route get "+other.ip); !strings.Contains(got, "dev "+link+" ") || strings.Contains(got, "via 10.77.0.1 ") {
+			return fmt.Errorf("%s, want one by %s", got, link)
+		}
+		return nil
+	})
+	u.podsReachPods(t)
+}
+
+func (u *user) rebootWorkers(t *testing.T) {
+	var both errgroup.Group
+	for _, machine := range []string{"w-1", "w-2"} {
+		both.Go(func() error { return u.lab.Reboot(t.Context(), machine) })
+	}
+	if err := both.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	u.runsAgain(t, 3*time.Minute)
+	// The API has the pods as ready for some time, with their former addresses.
+	eventually(t, 2*time.Minute, "both pods answer", func() error {
+		for _, p := range u.hello(t) {
+			if out, err := u.lab.Run(t.Context(), "cp-1", "curl -sS -m 5 http://"+p.ip+":8080/hostname"); err != nil || out != p.name {
+				return fmt.Errorf("%s: %q, %w", p.name, out, err)
+			}
+		}
+		return nil
+	})
 }

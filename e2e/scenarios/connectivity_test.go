@@ -123,3 +123,19 @@ func (u *user) finds(t *testing.T, fault, rule string) {
 		t.Errorf("with %q on w-1, muster does not name %s alone: %s", rule, fault, r)
 	}
 }
+
+// allConnect runs `muster test connectivity` with more arguments. Every connection works, with packets of
+// the size mtu, in bytes.
+func (u *user) allConnect(t *testing.T, mtu int, more ...string) {
+	t.Helper()
+	r := u.muster(t, append([]string{"test", "connectivity", "-o", "json"}, more...)...)
+	var report struct{ Nodes []struct{ MTU int } }
+	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil || len(report.Nodes) < 2 {
+		t.Fatalf("%v: %s", err, r)
+	}
+	for _, n := range report.Nodes {
+		if n.MTU != mtu {
+			t.Fatalf("the MTU is %d, want %d: %s", n.MTU, mtu, r)
+		}
+	}
+}

@@ -5,11 +5,18 @@
 package scenarios
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/muster-project/muster/lab"
 )
 
 // diagnosed breaks the sample's Service, of which muster has to name the cause, and mends it.
@@ -54,5 +61,69 @@ func (u *user) diagnosed(t *testing.T) {
 	}
 	if r := u.muster(t, "diagnose", "service", "kubernetes", "--from", pod, "-o", "json"); !strings.Contains(r.stdout, "from pod default/"+pod) {
 		t.Errorf("from %s: %s", pod, r)
+	}
+}
+
+// TestStuck follows what muster says about a namespace that is not deleted. While that becomes overdue,
+// it captures the packets of a pod.
+func TestStuck(t *testing.T) {
+	skipUnlessAll(t)
+	u := newUser(t, lab.Spec{Name: "e2e-stuck", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536}}})
+	u.muster(t, "init")
+	u.muster(t, "sample")
+	u.kubectl(t, "apply", "-f", "testdata/stuck.yaml")
+	u.kubectl(t, "delete", "namespace", "left", "--wait=false")
+	t.Run("packets are captured", u.captured)
+
+	var said string
+	eventually(t, time.Minute, "muster names all causes", func() error {
+		said = u.run(t, "muster", "", "diagnose", "stuck", "-o", "json").stdout
+		for _, fault := range []string{"api-unavailable", "webhook-unavailable", "finalizer-left"} {
+			if !strings.Contains(said, `"`+fault+`"`) {
+				return fmt.Errorf("no %s in %s", fault, said)
+			}
+		}
+		return nil
+	})
+	t.Log(u.run(t, "muster", "", "diagnose", "stuck"))
+	u.kubectl(t, "delete", "apiservice/v1.dead.example.org", "validatingwebhookconfiguration/dead")
+	u.kubectl(t, "-n", "left", "patch", "configmap", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	u.kubectl(t, "wait", "--for=delete", "namespace/left", "--timeout=5m")
+	u.muster(t, "diagnose", "stuck")
+}
+
+func (u *user) captured(t *testing.T) {
+	p := u.pods(t, "app=hello")[0]
+	path := filepath.Join(t.TempDir(), "pcap")
+	file, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	cmd := exec.CommandContext(t.Context(), filepath.Join(u.dir, "muster"), "capture", p.name)
+	cmd.Env, cmd.Stdout = u.env, file
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, 30*time.Second, "a request is in the capture", func() error {
+		u.on(t, p.node, "curl -sS -m 30 http://"+p.ip+":8080/echo?msg=captured")
+		data, err := os.ReadFile(path)
+		if err == nil && !bytes.Contains(data, []byte("GET /echo?msg=captured")) {
+			err = fmt.Errorf("it has %d other bytes", len(data))
+		}
+		return err
+	})
+	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
+		t.Errorf("after Ctrl-C: %v", err)
+	}
+	eventually(t, 10*time.Second, "the capture ends on the host", func() error {
+		if left := u.on(t, p.node, "pgrep -af '[m]uster-node netns' || true"); left != "" {
+			return errors.New(left)
+		}
+		return nil
+	})
+	u.kubectl(t, "run", "on-host", "--image=muster.local/agnhost:2.66.1", `--overrides={"spec": {"hostNetwork": true, "nodeName": "`+p.node+`"}}`, "--", "pause")
+	if r := u.run(t, "muster", "", "capture", "on-host"); r.code == 0 || !strings.Contains(r.stderr, "tcpdump") {
+		t.Errorf("a pod in the network of its host: %s", r)
 	}
 }

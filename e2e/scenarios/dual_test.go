@@ -32,6 +32,11 @@ func TestDualStack(t *testing.T) {
 		{"pods reach pods on the other host", u.podsReachPodsByBoth},
 		{"services", u.servicesOfBoth},
 		{"names", u.namesOfBoth},
+		{"the largest packets of pods fit into the tunnels", func(t *testing.T) {
+			u.edit(t, "\nnetwork:\n", "\nnetwork:\n  encapsulation: always\n")
+			u.muster(t, "apply")
+			u.allConnect(t, 1430)
+		}},
 		{"second apply writes nothing", func(t *testing.T) {
 			if r := u.muster(t, "apply"); !strings.Contains(r.stdout, "nothing written") {
 				t.Errorf("it does not say that nothing was written: %s", r)

@@ -204,6 +204,16 @@ func (u *user) on(t *testing.T, machine, command string) string {
 	return strings.TrimSpace(out)
 }
 
+// fileWith returns the path of a temporary file.
+func fileWith(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // slowest is how much longer than usual things may take. Where a computer
 // emulates what User Mode Linux asks of it, a system call of a lab machine takes
 // twenty times as long, and an install five times.

@@ -11,20 +11,23 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/lab"
 )
 
 // balanced are addresses that no machine of a lab has.
-const balanced = "10.77.0.200-10.77.0.210"
+const balanced = "10.77.0.200-10.77.0.210, 'fd77::200-fd77::210'"
 
 // TestLoadBalancer connects to a Service from outside of the cluster while its address moves.
 func TestLoadBalancer(t *testing.T) {
 	skipUnlessAll(t)
-	u := newUser(t, lab.Spec{Name: "e2e-balancer", Machines: lab.Standard(1, 2, 0, 1536)})
+	u := newUser(t, lab.Spec{Name: "e2e-balancer", DualStack: true, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}
 	u.edit(t, "\nhosts:\n", "\nloadBalancer: {addresses: ["+balanced+"]}\nhosts:\n")
 	t.Log(u.muster(t, "bundle", "build"))
@@ -47,14 +50,75 @@ func TestLoadBalancer(t *testing.T) {
 		name string
 		run  func(t *testing.T, address string)
 	}{
+		{"behind firewalls with the rules of muster ports", u.behindFirewalls},
 		{"pods see the client with the policy Local", u.clientIsSeen},
 		{"the address moves when its node loses power", u.addressMoves},
+		{"a router learns addresses by BGP", u.routerLearns},
 		{"without the entry the Service has no address", u.balancerOff},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.run(t, address) }) {
 			t.FailNow()
 		}
 	}
+}
+
+// bothAnswer waits until the Service answers at its addresses of both families.
+func (u *user) bothAnswer(t *testing.T) {
+	t.Helper()
+	eventually(t, time.Minute, "both addresses answer", func() error {
+		both := strings.Fields(u.kubectl(t, "get", "service", "balanced", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"))
+		if len(both) != 2 {
+			return fmt.Errorf("it has %v", both)
+		}
+		_, err4 := u.fromOutside(t, both[0], "/")
+		_, err6 := u.fromOutside(t, "["+both[1]+"]", "/")
+		return errors.Join(err4, err6)
+	})
+}
+
+// behindFirewalls has all hosts drop what `muster ports` does not list, until they are rebooted.
+func (u *user) behindFirewalls(t *testing.T, _ string) {
+	for _, machine := range []string{"cp-1", "w-1", "w-2"} {
+		input, forward, _ := strings.Cut(u.muster(t, "ports", machine, "-o", "nftables").stdout, "# in the chain with the hook forward\n")
+		u.on(t, machine, "nft -f - <<'END'\ntable inet firewall {\nchain input {\ntype filter hook input priority 0; policy drop\n"+input+
+			"}\nchain forward {\ntype filter hook forward priority 0; policy drop\n"+forward+"}\n}\nEND")
+	}
+	u.bothAnswer(t)
+	u.allConnect(t, 1430)
+	u.muster(t, "status")
+}
+
+// router is the configuration of BIRD on this computer, in the lab's network.
+const router = `router id 10.77.0.1;
+protocol device {}
+protocol kernel { ipv4 { export all; }; merge paths on; }
+protocol bgp { local 10.77.0.1 as 64512; neighbor range 10.77.0.0/24 as 64513; ipv4 { import all; export none; }; }
+`
+
+// routerLearns changes to addresses that only a route leads to, and back.
+func (u *user) routerLearns(t *testing.T, _ string) {
+	dir := t.TempDir()
+	bird := exec.CommandContext(t.Context(), "ip", "netns", "exec", u.lab.Namespace(), "bird", "-f", "-c", fileWith(t, router), "-s", filepath.Join(dir, "socket"))
+	if err := bird.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = bird.Wait() }) // it is killed
+	const direct, routed = "[" + balanced + "]", "[198.51.100.7], bgp: {asn: 64513, peers: [{address: 10.77.0.1, asn: 64512}]}"
+	u.kubectl(t, "patch", "service", "balanced", "-p", `{"spec": {"ipFamilyPolicy": "SingleStack"}}`)
+	u.edit(t, direct, routed)
+	t.Log(u.muster(t, "apply"))
+	eventually(t, time.Minute, "both workers announce the address", func() error {
+		out, err := exec.CommandContext(t.Context(), "ip", "-n", u.lab.Namespace(), "route", "show", "198.51.100.7").CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "10.77.0.21") || !strings.Contains(string(out), "10.77.0.22") {
+			return fmt.Errorf("%s, %w", out, err)
+		}
+		_, err = u.fromOutside(t, "198.51.100.7", "/")
+		return err
+	})
+	u.edit(t, routed, direct)
+	u.muster(t, "apply")
+	u.kubectl(t, "patch", "service", "balanced", "-p", `{"spec": {"ipFamilyPolicy": "RequireDualStack"}}`)
+	u.bothAnswer(t)
 }
 
 // fromOutside sends a request through the lab's network, over a new connection.
@@ -130,21 +194,20 @@ func (u *user) addressMoves(t *testing.T, address string) {
 		t.Fatal(err)
 	}
 	defer open.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	counted := make(chan outage.Outage, 1)
+	go func() { counted <- u.load(ctx, address+":80", 20) }()
+	time.Sleep(2 * time.Second)
 	if err := u.lab.Kill(t.Context(), from); err != nil {
 		t.Fatal(err)
 	}
-	begin, failed := time.Now(), 0
-	eventually(t, 20*time.Second, "the address answers again", func() error {
-		_, err := u.fromOutside(t, address, "/")
-		if err != nil {
-			failed++
-		}
-		return err
-	})
-	t.Logf("the address moved from %s to %s within %.1fs; %d requests failed", from, to, time.Since(begin).Seconds(), failed)
+	u.bothAnswer(t)
 	if got := u.announcer(t); got != to {
 		t.Errorf("%s announces the address, want %s", got, to)
 	}
+	stop()
+	t.Logf("the address has moved from %s to %s: %s", from, to, <-counted)
 	if err := open.SetDeadline(time.Now().Add(slowest * 5 * time.Second)); err != nil {
 		t.Fatal(err)
 	}

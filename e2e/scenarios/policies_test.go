@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -39,14 +37,16 @@ func TestNetworkPolicies(t *testing.T) {
 	}{
 		{"without policies every way is open", func(t *testing.T) { u.open(t, "near far friend", "") }},
 		{"nothing may connect", func(t *testing.T) {
-			u.policy(t, "deny-ingress", `{podSelector: {matchLabels: {app: server}}, policyTypes: [Ingress]}`)
+			u.policy(t, "guarded", "deny-ingress", `{podSelector: {matchLabels: {app: server}}, policyTypes: [Ingress]}`)
 			u.open(t, "", "near far friend")
 		}},
 		{"a label lets one in", func(t *testing.T) {
-			u.policy(t, "friends", `{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}], ports: [{port: 8080}]}]}`)
+			u.policy(t, "guarded", "friends", `{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}], ports: [{port: 8080}]}]}`)
 			u.open(t, "friend", "near far")
 		}},
 		{"only names resolve", u.onlyDNS},
+		{"from a pod's first moment", u.firstMoments},
+		{"nothing passes while the controller is down", u.controllerDown},
 		{"rules that another program deletes return", func(t *testing.T) {
 			u.on(t, "w-1", "nft delete table inet kube-network-policies")
 			u.open(t, "friend", "near far")
@@ -70,15 +70,30 @@ func TestNetworkPolicies(t *testing.T) {
 	}
 }
 
-// policy creates a policy in the namespace of the test.
-func (u *user) policy(t *testing.T, name, spec string) {
+// policy creates a NetworkPolicy.
+func (u *user) policy(t *testing.T, namespace, name, spec string) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), name+".yaml")
-	text := "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: " + name + ", namespace: guarded}\nspec: " + spec + "\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
+	u.kubectl(t, "apply", "-f", fileWith(t, "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: "+name+", namespace: "+namespace+"}\nspec: "+spec+"\n"))
+}
+
+// firstMoments has new pods connect at once, before the API can have their addresses.
+func (u *user) firstMoments(t *testing.T) {
+	server := u.kubectl(t, "get", "pod", "server", "-n", "guarded", "-o", "jsonpath={.status.podIP}")
+	u.policy(t, "guarded", "no-egress", `{podSelector: {matchLabels: {egress: none}}, policyTypes: [Egress]}`)
+	for name, want := range map[string]string{"any": "Succeeded", "none": "Failed"} {
+		u.kubectl(t, "run", name, "-n", "guarded", "--restart=Never", "--image=muster.local/agnhost:2.66.1", "--labels=friend=yes,egress="+name,
+			`--overrides={"spec": {"nodeName": "w-1"}}`, "--", "connect", "--timeout=5s", server+":8080")
+		u.kubectl(t, "wait", "pod/"+name, "-n", "guarded", "--for=jsonpath={.status.phase}="+want, "--timeout=3m")
 	}
-	u.kubectl(t, "apply", "-f", file)
+}
+
+func (u *user) controllerDown(t *testing.T) {
+	u.kubectl(t, "patch", "daemonset", "kube-network-policies", kubeSystem, "-p", `{"spec": {"template": {"spec": {"nodeSelector": {"no": "node"}}}}}`)
+	u.kubectl(t, "wait", "--for=delete", "pods", "-l", "k8s-app=kube-network-policies", kubeSystem, "--timeout=3m")
+	u.open(t, "", "near friend")
+	u.podsReachPods(t) // which no policy selects
+	u.kubectl(t, "rollout", "undo", "daemonset", "kube-network-policies", kubeSystem)
+	u.open(t, "friend", "near far")
 }
 
 // open checks which clients reach the server by its address and by its ClusterIP. A NodePort hides
@@ -110,7 +125,7 @@ func (u *user) connects(t *testing.T, client, address string) bool {
 }
 
 func (u *user) onlyDNS(t *testing.T) {
-	u.policy(t, "only-dns", `{podSelector: {matchLabels: {app: client}}, policyTypes: [Egress], egress: [{`+
+	u.policy(t, "guarded", "only-dns", `{podSelector: {matchLabels: {app: client}}, policyTypes: [Egress], egress: [{`+
 		`to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}, podSelector: {matchLabels: {k8s-app: kube-dns}}}], `+
 		`ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]}]}`)
 	u.open(t, "", "near far friend")

@@ -7,8 +7,6 @@ package scenarios
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,12 +19,14 @@ import (
 func TestUnderlay(t *testing.T) {
 	skipUnlessAll(t)
 	both := []string{"control-plane", "etcd", "worker"} // the image of the sample is on both
-	u := newUser(t, lab.Spec{Name: "e2e-underlay", Machines: []lab.Machine{{Name: "cp-1", Roles: both, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})
+	u := newUser(t, lab.Spec{Name: "e2e-underlay", DualStack: true, Machines: []lab.Machine{{Name: "cp-1", Roles: both, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})
 	machines := []string{"cp-1", "w-1"}
 	bare := u.states(t, machines...)
 	u.muster(t, "init")
 	u.muster(t, "sample")
-	u.edit(t, "\nhosts:\n", "\nnetwork: {cni: underlay, underlay: {addresses: [10.77.0.100-10.77.0.119], namespaces: [shop]}}\nhosts:\n")
+	u.edit(t, "\nnetwork:\n", "\nnetwork:\n  cni: underlay\n  underlay: {addresses: [10.77.0.100-10.77.0.119, 'fd77::100-fd77::119'], namespaces: [shop]}\n")
+	u.muster(t, "addons", "enable", "network-policies")
+	u.muster(t, "bundle", "build")
 	t.Log(u.muster(t, "apply"))
 	u.applyNothing(t, machines...)
 	u.kubectl(t, "apply", "-f", "testdata/underlay.yaml")
@@ -37,6 +37,8 @@ func TestUnderlay(t *testing.T) {
 		run  func(t *testing.T, address string)
 	}{
 		{"every way leads to the pod", u.dbAnswers},
+		{"test pods have such addresses", u.testPodsInUnderlay},
+		{"policies apply to it", u.dbIsGuarded},
 		{"only muster-addresses assigns addresses, and each once", u.addressIsReserved},
 		{"it is replaced on its host", u.dbIsReplaced},
 		{"it moves with its address", u.dbMoves},
@@ -50,7 +52,7 @@ func TestUnderlay(t *testing.T) {
 		{"reset leaves nothing", func(t *testing.T, _ string) {
 			u.reset(t, bare)
 			for _, m := range machines {
-				if left := u.on(t, m, "ip neighbour show proxy"); left != "" {
+				if left := u.on(t, m, "ip neighbour show proxy; ip -6 neighbour show proxy"); left != "" {
 					t.Errorf("%s still answers for %s", m, left)
 				}
 			}
@@ -90,6 +92,10 @@ func (u *user) dbAnswers(t *testing.T, address string) {
 		if err != nil || !strings.HasPrefix(got, "10.77.0.1:") { // this computer
 			return fmt.Errorf("it sees %q from outside: %w", got, err)
 		}
+		six := u.kubectl(t, "get", "pod", "db-0", "-n", "shop", "-o", "jsonpath={.status.podIPs[1].ip}")
+		if got, err := u.fromOutside(t, "["+six+"]:8080", "/clientip"); err != nil || !strings.HasPrefix(got, "[fd77::1]:") {
+			return fmt.Errorf("at %s it sees %q from outside: %w", six, got, err)
+		}
 		for _, m := range []string{"10.77.0.11", "10.77.0.21"} {
 			if got, err := u.fromOutside(t, m+":30082", "/hostname"); err != nil || got != "db-0" {
 				return fmt.Errorf("node port of %s: %q, %w", m, got, err)
@@ -101,6 +107,38 @@ func (u *user) dbAnswers(t *testing.T, address string) {
 			u.request(t, db, client.ip+":8080", "clientip", address+":"),
 			u.request(t, db, "db.shop:80", "hostname", "db-0"))
 	})
+}
+
+// testPodsInUnderlay has w-1 drop what comes from such addresses, which only a test from them notices.
+func (u *user) testPodsInUnderlay(t *testing.T, _ string) {
+	t.Logf("%s", u.muster(t, "test", "connectivity", "--underlay").stdout)
+	if r := u.muster(t, "bench", "network", "--underlay", "--time", "200ms"); !strings.Contains(strings.Join(strings.Fields(r.stdout), " "), "Pod network: underlay;") {
+		t.Errorf("%s", r)
+	}
+	u.on(t, "w-1", "nft 'add table ip t; add chain ip t c { type filter hook prerouting priority -300; }; add rule ip t c iifname vec0 ip saddr 10.77.0.100-10.77.0.119 drop'")
+	if r := u.muster(t, "test", "connectivity"); !strings.Contains(r.stdout, "--underlay") {
+		t.Errorf("it does not say what it has left out: %s", r)
+	}
+	if r := u.run(t, "muster", "", "test", "connectivity", "--underlay"); r.code != 1 {
+		t.Errorf("with a firewall: %s", r)
+	}
+	u.on(t, "w-1", "nft delete table ip t")
+	u.testsLeftNothing(t)
+	if left := u.kubectl(t, "get", "ipaddresses", "-l", "ipaddress.kubernetes.io/managed-by=muster-test", "-o", "name"); left != "" {
+		t.Errorf("tests have left %s", left)
+	}
+}
+
+func (u *user) dbIsGuarded(t *testing.T, address string) {
+	u.policy(t, "shop", "deny", `{podSelector: {}, policyTypes: [Ingress]}`)
+	eventually(t, time.Minute, "the pod does not answer", func() error {
+		if got, err := u.fromOutside(t, address+":8080", "/hostname"); err == nil {
+			return errors.New(got)
+		}
+		return nil
+	})
+	u.kubectl(t, "delete", "networkpolicy", "deny", "-n", "shop")
+	u.dbAnswers(t, address)
 }
 
 // addressIsReserved checks the rights of nodes and of muster-addresses, and what the API server does
@@ -121,12 +159,8 @@ func (u *user) addressIsReserved(t *testing.T, address string) {
 			}
 		}
 	}
-	path := filepath.Join(u.dir, "address.yaml")
 	object := "apiVersion: networking.k8s.io/v1\nkind: IPAddress\nmetadata: {name: " + address + "}\nspec: {parentRef: {resource: pods, namespace: shop, name: other}}\n"
-	if err := os.WriteFile(path, []byte(object), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if r := u.run(t, "kubectl", "", "create", "-f", path); r.code == 0 || !strings.Contains(r.stderr, "already exists") {
+	if r := u.run(t, "kubectl", "", "create", "-f", fileWith(t, object)); r.code == 0 || !strings.Contains(r.stderr, "already exists") {
 		t.Errorf("a second object for %s: %s", address, r)
 	}
 }

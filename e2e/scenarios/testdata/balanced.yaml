@@ -18,5 +18,6 @@ kind: Service
 metadata: {name: balanced}
 spec:
   type: LoadBalancer
+  ipFamilyPolicy: RequireDualStack
   selector: {app: balanced}
   ports: [{port: 80, targetPort: 8080}]
