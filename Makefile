@@ -118,6 +118,8 @@ bench: PACKAGES_FOR = trace
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/network -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/addons -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers
 	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/benchmarks.md

@@ -3,15 +3,15 @@
 package document
 
 import (
+	"cmp"
 	"slices"
-	"time"
 )
 
-// Median returns the middle one of several times, of an even number the upper of the
+// Median returns the middle one of several values, of an even number the upper of the
 // middle two, or 0 if there are none.
-func Median(times []time.Duration) time.Duration {
-	if len(times) == 0 {
-		return 0
+func Median[T cmp.Ordered](values []T) (median T) {
+	if len(values) == 0 {
+		return median
 	}
-	return slices.Sorted(slices.Values(times))[len(times)/2]
+	return slices.Sorted(slices.Values(values))[len(values)/2]
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -13,13 +12,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"time"
 
+	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/lab"
 )
@@ -31,87 +27,32 @@ const (
 )
 
 // bench is a lab with a cluster.
-type bench struct {
-	lab      *lab.Lab
-	dir      string
-	env      []string
-	progress io.Writer
-	begun    time.Time
-}
-
-func (b *bench) log(format string, args ...any) {
-	fmt.Fprintf(b.progress, "%7.1fs  %s\n", time.Since(b.begun).Seconds(), fmt.Sprintf(format, args...))
-}
+type bench struct{ *labcluster.Cluster }
 
 func measure(ctx context.Context, o options, progress io.Writer) (r results, err error) {
-	dir, err := os.MkdirTemp("", "muster-planes-")
+	c, err := labcluster.Up(ctx, lab.Spec{Name: o.lab, Machines: lab.Standard(3, 2, 0, 0)}, progress)
+	defer func() { err = errors.Join(err, c.Down(ctx)) }()
 	if err != nil {
 		return r, err
 	}
-	defer os.RemoveAll(dir)
-	b := &bench{dir: dir, progress: progress, begun: time.Now()}
-	defer func() { err = errors.Join(err, lab.Down(context.WithoutCancel(ctx), o.lab)) }()
-	if err := b.up(ctx, o.lab); err != nil {
+	b := &bench{c}
+	if err := b.Configure("", "vip: "+vip); err != nil {
 		return r, err
 	}
-	if r.init, err = b.timed(ctx, "init"); err != nil {
+	if r.init, err = b.Timed(ctx, "init"); err != nil {
 		return r, err
 	}
-	if r.apply, err = b.timed(ctx, "apply"); err != nil {
+	if r.apply, err = b.Timed(ctx, "apply"); err != nil {
 		return r, err
 	}
 	if r.cuts, err = b.cuts(ctx, o.rounds); err != nil {
 		return r, err
 	}
-	if err := errors.Join(b.lab.Erase(ctx, "cp-1"), b.lab.Start(ctx, "cp-1")); err != nil {
+	if err := errors.Join(b.Lab.Erase(ctx, "cp-1"), b.Lab.Start(ctx, "cp-1")); err != nil {
 		return r, err
 	}
-	r.replace, err = b.timed(ctx, "replace", "cp-1")
+	r.replace, err = b.Timed(ctx, "replace", "cp-1")
 	return r, err
-}
-
-// up builds muster and its bundle from this source tree, and starts the machines.
-func (b *bench) up(ctx context.Context, name string) error {
-	muster := filepath.Join(b.dir, "muster")
-	b.log("building muster and the bundle")
-	if _, err := program.Output(exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", muster, "github.com/muster-project/muster/cmd/muster")); err != nil {
-		return err
-	}
-	if _, err := program.Output(exec.CommandContext(ctx, muster, "bundle", "build")); err != nil {
-		return err
-	}
-	if err := lab.Down(ctx, name); err != nil {
-		return err
-	}
-	b.log("starting the machines")
-	var err error
-	b.lab, err = lab.Up(ctx, lab.Spec{Name: name, Machines: lab.Standard(3, 2, 0, 0), Forwarder: []string{muster, "lab", "forward"}}, nil)
-	if err != nil {
-		return err
-	}
-	data, err := os.ReadFile(b.lab.Inventory())
-	if err != nil {
-		return err
-	}
-	inventory := filepath.Join(b.dir, "muster.yaml")
-	b.env = append(os.Environ(), "MUSTER_INVENTORY="+inventory, "KUBECONFIG="+b.kubeconfig())
-	return os.WriteFile(inventory, bytes.Replace(data, []byte("\napi:\n"), []byte("\napi:\n  vip: "+vip+"\n"), 1), 0o600)
-}
-
-func (b *bench) kubeconfig() string { return filepath.Join(b.dir, "kubeconfig") }
-
-func (b *bench) muster(ctx context.Context, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(b.dir, "muster"), args...)
-	cmd.Env = b.env
-	return program.Output(cmd)
-}
-
-func (b *bench) timed(ctx context.Context, args ...string) (time.Duration, error) {
-	begun := time.Now()
-	_, err := b.muster(ctx, args...)
-	took := time.Since(begun)
-	b.log("muster %s: %.1fs", args[0], took.Seconds())
-	return took, err
 }
 
 // cuts takes the power from each control plane in turn.
@@ -147,15 +88,15 @@ func (b *bench) cut(ctx context.Context, machine, leader string) (cut, error) {
 	if _, err := outage.During(ctx, writers, func() error { return nil }); err != nil { // until they are answered
 		return c, err
 	}
-	outages, err := outage.During(ctx, writers, func() error { return b.lab.Kill(ctx, machine) })
+	outages, err := outage.During(ctx, writers, func() error { return b.Lab.Kill(ctx, machine) })
 	if err != nil {
 		return c, err
 	}
 	for i, o := range outages {
-		b.log("%s without power (leader: %v), by %s: %s", machine, c.leader, ways[i], o)
+		b.Logf("%s without power (leader: %v), by %s: %s", machine, c.leader, ways[i], o)
 		c.windows = append(c.windows, o.Longest)
 	}
-	return c, b.lab.Start(ctx, machine)
+	return c, b.Lab.Start(ctx, machine)
 }
 
 // writers returns one for each of the ways.
@@ -167,7 +108,7 @@ func (b *bench) writers(ctx context.Context) (writers []*outage.Writer, stop fun
 		}
 		cancel()
 	}
-	ssh, err := b.lab.SSH("w-1")
+	ssh, err := b.Lab.SSH("w-1")
 	if err != nil {
 		return nil, stop, err
 	}
@@ -175,9 +116,9 @@ func (b *bench) writers(ctx context.Context) (writers []*outage.Writer, stop fun
 	if err != nil {
 		return nil, stop, err
 	}
-	outside := func(ctx context.Context) (net.Conn, error) { return b.lab.Dial(ctx, vip+":6443") }
+	outside := func(ctx context.Context) (net.Conn, error) { return b.Lab.Dial(ctx, vip+":6443") }
 	for i, dial := range []outage.Dial{local, outside} {
-		w, err := outage.Start(b.kubeconfig(), fmt.Sprintf("way-%d", i), dial, outage.Eager())
+		w, err := outage.Start(b.Kubeconfig(), fmt.Sprintf("way-%d", i), dial, outage.Eager())
 		if err != nil {
 			return writers, stop, err
 		}
@@ -207,7 +148,7 @@ func (b *bench) awaitRecovery(ctx context.Context) (leader string, err error) {
 // leader returns the machine of etcd's leader, or an error if not all members and API
 // servers work.
 func (b *bench) leader(ctx context.Context) (leader string, err error) {
-	out, err := b.muster(ctx, "etcd", "members", "-o", "json")
+	out, err := b.Muster(ctx, "etcd", "members", "-o", "json")
 	if err != nil {
 		return "", err
 	}
@@ -242,7 +183,7 @@ func (b *bench) ready(ctx context.Context, m etcd.Member) error {
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return b.lab.Dial(ctx, net.JoinHostPort(beside.Hostname(), "6443"))
+			return b.Lab.Dial(ctx, net.JoinHostPort(beside.Hostname(), "6443"))
 		},
 	}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://kubernetes/readyz", nil)

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/lab"
+)
+
+// network is a pod network, with its line in the inventory.
+type network struct{ name, line string }
+
+const underlay = "underlay"
+
+func networks() []network {
+	return []network{
+		{"vxlan", "network: {encapsulation: always}"},
+		{"direct", ""},
+		{"wireguard", "network: {backend: wireguard}"},
+		{"host-gw", "network: {backend: host-gw}"},
+		{underlay, "network: {cni: underlay, underlay: {addresses: [10.77.0.100-10.77.0.119]}}"},
+	}
+}
+
+func position(name string) int {
+	return slices.IndexFunc(networks(), func(n network) bool { return n.name == name })
+}
+
+// measure installs a cluster with a number of Services, and changes it to each network in turn.
+func measure(ctx context.Context, o options, services int, progress io.Writer) (all []result, err error) {
+	machines := lab.Standard(1, 2, 0, 1536)
+	machines[0].MemoryMiB = 3072
+	c, err := labcluster.Up(ctx, lab.Spec{Name: o.lab, Machines: machines}, progress)
+	defer func() { err = errors.Join(err, c.Down(ctx)) }()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.Timed(ctx, "init"); err != nil {
+		return nil, err
+	}
+	if err := createServices(ctx, c, services); err != nil {
+		return nil, fmt.Errorf("create Services: %w", err)
+	}
+	for _, n := range networks() {
+		r := result{network: n.name, services: services}
+		if err := change(ctx, c, n, services); err != nil {
+			return nil, fmt.Errorf("change to %s: %w", n.name, err)
+		}
+		for range o.rounds {
+			out, err := c.Muster(ctx, "bench", "network", "--time", o.each.String(), "-o", "json", fmt.Sprint("--underlay=", n.name == underlay))
+			var b cluster.Bench
+			if err := errors.Join(err, json.Unmarshal(out, &b)); err != nil {
+				return nil, fmt.Errorf("measure %s: %w\n%s", n.name, err, out)
+			}
+			c.Logf("%s, %d Services: %+v", n.name, services, b.Paths[1])
+			r.rounds = append(r.rounds, b)
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// change applies a network, and waits until both workers have the Services in their kernels. It deletes
+// their bridges, which keep their MTU; the reconciler creates them again.
+func change(ctx context.Context, c *labcluster.Cluster, n network, services int) error {
+	if err := c.Configure(n.line, ""); err != nil {
+		return err
+	}
+	if _, err := c.Timed(ctx, "apply"); err != nil {
+		return err
+	}
+	for _, worker := range []string{"w-1", "w-2"} {
+		if _, err := c.Lab.Run(ctx, worker, "ip link delete cni0 || true"); err != nil {
+			return err
+		}
+		_, err := backoff.Retry(ctx, func() (string, error) {
+			return c.Lab.Run(ctx, worker, fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d", services))
+		}, backoff.WithBackOff(backoff.NewConstantBackOff(5*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
+		if err != nil {
+			return fmt.Errorf("%s has fewer than %d virtual servers: %w", worker, services, err)
+		}
+	}
+	return nil
+}
+
+// createServices creates Services without selectors, each with one endpoint that does not exist.
+func createServices(ctx context.Context, c *labcluster.Cluster, count int) error {
+	client, err := c.Client()
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(16)
+	for i := range count {
+		group.Go(func() error {
+			meta := metav1.ObjectMeta{Name: fmt.Sprint("s-", i)}
+			service := &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}}
+			if _, err := client.CoreV1().Services("default").Create(ctx, service, metav1.CreateOptions{}); err != nil {
+				return err
+			}
+			meta.Labels = map[string]string{discoveryv1.LabelServiceName: meta.Name}
+			_, err := client.DiscoveryV1().EndpointSlices("default").Create(ctx, &discoveryv1.EndpointSlice{
+				ObjectMeta: meta, AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: new(int32(8080))}},
+				Endpoints: []discoveryv1.Endpoint{{Addresses: []string{fmt.Sprintf("10.244.%d.%d", 100+i/250, 1+i%250)}}},
+			}, metav1.CreateOptions{})
+			if (i+1)%1000 == 0 {
+				c.Logf("%d Services", i+1)
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
