@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
@@ -47,6 +48,14 @@ func TestMonitoringReceivers(t *testing.T) {
 		"webhook": {"https://example.org/?a=b&c"}, "watchdog": {"secret"},
 	})
 	golden.Equal(t, "alertmanager.yaml.golden", []byte(find[*corev1.ConfigMap](t, a).Data["alertmanager.yaml"]))
+}
+
+func TestMonitoringPrivateCA(t *testing.T) {
+	const ca = "two\nlines\n"
+	pod := find[*appsv1.Deployment](t, installed(t, catalogue.Monitoring, map[string][]string{"ca": {ca}})).Spec.Template.Spec
+	if c := pod.Containers[1]; c.Name != "alertmanager" || len(c.Env) != 1 || c.Env[0].Name != "MUSTER_CA" || c.Env[0].Value != ca {
+		t.Errorf("%s has %+v", c.Name, c.Env)
+	}
 }
 
 // Prometheus reads the member of etcd on the node, not the one on a host without a kubelet.

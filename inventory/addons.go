@@ -142,6 +142,7 @@ func (r *reader) option(v value, o catalogue.Option) []string {
 			if u, err := url.Parse(s); err == nil && u.User != nil {
 				s = u.Redacted()
 			}
+			s, _, _ = strings.Cut(s, "\n") // the other lines may be a private key
 			r.fault(v.path, hint, "%q %s", s, problem)
 			return
 		}

@@ -3,6 +3,8 @@
 package catalogue
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"net"
 	"net/mail"
 	"net/url"
@@ -26,6 +28,7 @@ func monitoring() Addon {
 			{Name: "mailUser", Check: anyText},
 			{Name: "webhook", Check: address},
 			{Name: "watchdog", Check: address},
+			{Name: "ca", Check: certificates},
 		},
 	}
 }
@@ -40,6 +43,21 @@ func mailAddress(value string) (problem, hint string) {
 func server(value string) (problem, hint string) {
 	if host, port, err := net.SplitHostPort(value); err != nil || host == "" || port == "" {
 		return "is not a server with its port", "write it as smtp.example.org:587"
+	}
+	return "", ""
+}
+
+// certificates accepts PEM with certificates and nothing else.
+func certificates(value string) (problem, hint string) {
+	const want = "write `ca: |`, and below it the lines from -----BEGIN CERTIFICATE----- to -----END CERTIFICATE-----"
+	block, rest := pem.Decode([]byte(value))
+	if block == nil {
+		return "is not a certificate", want
+	}
+	for ; block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); block.Type != "CERTIFICATE" || err != nil {
+			return "has a part that is not a certificate", want
+		}
 	}
 	return "", ""
 }

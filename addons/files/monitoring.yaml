@@ -361,6 +361,12 @@ spec:
         - --web.external-url=http://localhost:9093/
         - --cluster.listen-address=
         - --log.level=warn
+{{- with .Option "ca"}}
+        # Trusted beside Mozilla's CAs (bundle/modules/alertmanager/roots).
+        env:
+        - name: MUSTER_CA
+          value: {{. | quote}}
+{{- end}}
         resources:
           requests:
             cpu: 10m

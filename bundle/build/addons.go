@@ -19,7 +19,7 @@ func addons() []recipe {
 		metalLB("speaker"),
 		ownProgram("kube-network-policies", networkPoliciesVersion, "sigs.k8s.io/kube-network-policies"),
 		prometheus(),
-		addonImage("alertmanager", alertmanagerVersion, "github.com/prometheus/alertmanager", "github.com/prometheus/alertmanager/cmd/alertmanager", "github.com/prometheus/common/version.Version"),
+		alertmanager(),
 		addonImage("kube-state-metrics", kubeStateMetricsVersion, "k8s.io/kube-state-metrics/v2", "k8s.io/kube-state-metrics/v2", "github.com/prometheus/common/version.Version"),
 		addonImage("node-exporter", nodeExporterVersion, "github.com/prometheus/node_exporter", ".", "github.com/prometheus/common/version.Version"),
 		addonImage("metrics-server", metricsServerVersion, "sigs.k8s.io/metrics-server", "sigs.k8s.io/metrics-server/cmd/metrics-server", "k8s.io/client-go/pkg/version.gitVersion"),
@@ -27,6 +27,23 @@ func addons() []recipe {
 		victoriaLogs("victoria-logs", "receiver"),
 		vlagent(),
 	}
+}
+
+// withRoots returns the change to a file that adds the package roots of a directory of bundle/modules to its imports.
+// Images have no file with CAs, so that a program without it trusts no server.
+func withRoots(name string) map[string]string {
+	const beside = `"os/signal"`
+	return map[string]string{beside: beside + "\n\t" + `_ "github.com/muster-project/muster/bundle/modules/` + name + `/roots"`}
+}
+
+// alertmanager connects to mail servers and webhooks outside the cluster.
+func alertmanager() recipe {
+	const module = "github.com/prometheus/alertmanager"
+	r := addonImage("alertmanager", alertmanagerVersion, module, module+"/cmd/alertmanager", "github.com/prometheus/common/version.Version")
+	build, _ := r.makers[0].(goBuild)
+	build.imports = otherImports{"cmd/alertmanager/main.go": withRoots("alertmanager")}
+	r.makers[0] = build
+	return r
 }
 
 // cert-manager's module, and the one that pins it.
@@ -112,6 +129,7 @@ func traefik() recipe {
 	r.license = "MIT"
 	build, _ := r.makers[0].(goBuild)
 	build.imports = otherImports{
+		"cmd/traefik/traefik.go": withRoots("traefik"),
 		"pkg/config/static/static_config.go": without(module+"/pkg/provider/",
 			"consulcatalog", "ecs", "kubernetes/knative", "kv/consul", "kv/etcd", "kv/redis", "kv/zk", "nomad"),
 		"pkg/plugins/middlewareyaegi.go": without("github.com/traefik/yaegi/", "stdlib", "stdlib/syscall", "stdlib/unsafe"),

@@ -3,7 +3,11 @@
 package build
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	known "github.com/muster-project/muster/addons/catalogue"
@@ -59,5 +63,18 @@ func TestAddonsHaveRecipes(t *testing.T) {
 	slices.Sort(want)
 	if !slices.Equal(built, want) {
 		t.Errorf("recipes for %q, the catalogue has %q", built, want)
+	}
+}
+
+// Images have no file with CAs: programs that connect to servers outside the cluster have them built in.
+func TestProgramsWithRoots(t *testing.T) {
+	for _, r := range []recipe{alertmanager(), traefik()} {
+		build, _ := r.makers[0].(goBuild)
+		if !strings.Contains(fmt.Sprint(build.imports), build.dir+"/roots") {
+			t.Errorf("%s does not import its package roots", r.name)
+		}
+		if _, err := os.Stat(filepath.Join("../..", build.dir, "roots")); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -5,6 +5,7 @@
 package scenarios
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,18 +19,23 @@ import (
 	"time"
 )
 
-// alerted stops the only member of etcd, and with it the API. The alert has to arrive all the same.
+// alerted stops the only member of etcd, and with it the API. The alert has to arrive all the same, by mail and by
+// webhook, at servers with a private CA.
 func (u *user) alerted(t *testing.T) {
-	const address = "10.77.0.1:9999"
-	received := u.webhook(t, address)
+	server := newPrivateServer(t, "10.77.0.1")
+	const address, mailServer = "10.77.0.1:9999", "10.77.0.1:2587"
+	received, mails := u.webhook(t, address, server.config), u.mailbox(t, mailServer, server.config)
 	u.kubectl(t, "create", "secret", "generic", "monitoring-secrets", "-n", "kube-system",
-		"--from-literal=webhook=http://"+address, "--from-literal=watchdog=http://"+address)
+		"--from-literal=webhook=https://"+address, "--from-literal=watchdog=https://"+address)
+	u.edit(t, "webhook: secret", fmt.Sprintf("webhook: secret, mail: [ops@example.org], mailFrom: cluster@example.org, mailServer: %q, ca: %q", mailServer, server.ca))
+	u.muster(t, "apply")
 	eventually(t, 3*time.Minute, "all targets are up", func() error { return u.targetsUp(t) })
 	eventually(t, time.Minute, "the web page", func() error { return u.page(t) })
 	eventually(t, 4*time.Minute, "the request of the watchdog", func() error { return received.has("firing Watchdog") })
 
 	u.on(t, "cp-1", "systemctl stop etcd")
 	eventually(t, 5*time.Minute, "the alert", func() error { return received.has("firing EtcdMemberDown cp-1") })
+	eventually(t, time.Minute, "the alert by mail", func() error { return mails.has("alertname = EtcdMemberDown") })
 	u.on(t, "cp-1", "systemctl start etcd")
 	eventually(t, 5*time.Minute, "the end of the alert", func() error { return received.has("resolved EtcdMemberDown cp-1") })
 	u.kubectl(t, "delete", "secret", "monitoring-secrets", "-n", "kube-system")
@@ -116,16 +122,22 @@ func (u *user) page(t *testing.T) error {
 	return err
 }
 
-// alerts are those that a webhook has received: status, name and instance.
+// alerts are those that a webhook has received (status, name and instance), or whole mails.
 type alerts struct {
 	mu  sync.Mutex
 	all []string
 }
 
+func (a *alerts) add(one string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.all = append(a.all, one)
+}
+
 func (a *alerts) has(want string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !slices.ContainsFunc(a.all, func(one string) bool { return strings.HasPrefix(one, want) }) {
+	if !slices.ContainsFunc(a.all, func(one string) bool { return strings.Contains(one, want) }) {
 		return fmt.Errorf("received %q", a.all)
 	}
 	return nil
@@ -143,23 +155,34 @@ func (a *alerts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	for _, one := range message.Alerts {
-		a.all = append(a.all, one.Status+" "+one.Labels["alertname"]+" "+one.Labels["instance"])
+		a.add(one.Status + " " + one.Labels["alertname"] + " " + one.Labels["instance"])
 	}
 }
 
-// webhook receives alerts until the test ends.
-func (u *user) webhook(t *testing.T, address string) *alerts {
-	t.Helper()
-	listener, err := u.lab.Listen(t.Context(), address)
-	if err != nil {
-		t.Fatal(err)
-	}
+// webhook receives alerts over HTTPS until the test ends.
+func (u *user) webhook(t *testing.T, address string, config *tls.Config) *alerts {
 	received := new(alerts)
-	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: received}
-	go func() { _ = server.Serve(listener) }()
-	t.Cleanup(func() { _ = server.Close() })
+	serve(t, tls.NewListener(u.listen(t, address), config), received)
+	return received
+}
+
+// mailbox receives mails until the test ends.
+func (u *user) mailbox(t *testing.T, address string, config *tls.Config) *alerts {
+	listener, received := u.listen(t, address), new(alerts)
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer conn.Close()
+				if err := receiveMail(conn, config, received.add); err != nil {
+					received.add("error: " + err.Error()) // for the message of a test that fails
+				}
+			}()
+		}
+	}()
 	return received
 }

@@ -4,7 +4,10 @@ go 1.26.7
 
 tool github.com/prometheus/alertmanager/cmd/alertmanager
 
-require github.com/prometheus/alertmanager v0.31.1
+require (
+	github.com/prometheus/alertmanager v0.31.1
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+)
 
 require (
 	github.com/KimMachineGun/automemlimit v0.7.5 // indirect

@@ -7,6 +7,7 @@ tool github.com/traefik/traefik/v3/cmd/traefik
 require (
 	github.com/go-acme/lego/v5 v5.4.1
 	github.com/traefik/traefik/v3 v3.7.13
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
 )
 
 require (
