@@ -83,3 +83,8 @@ func (a Artifact) File(name string) (File, bool) {
 	}
 	return File{}, false
 }
+
+// Registry is the host part of image references. No such host exists: the images
+// are imported on each host, and a node that lacks one must not fetch it from a
+// registry.
+const Registry = "muster.local"

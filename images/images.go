@@ -13,6 +13,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/muster-project/muster/inventory"
 )
 
 // Image is an image for one platform, or an index with images for several.
@@ -27,20 +29,26 @@ type content interface {
 	Digest() (v1.Hash, error)
 }
 
-// Rename returns the name in a cluster's registry of an image with any name: what comes before the path
-// is left out. An image of Docker Hub without a path has none here, either.
+// Rename returns the name in a cluster's registry of an image with any name. Images of Docker Hub have their short
+// names there, and those of other registries begin with their registry, with _ for the colon before a port: so
+// the same path of two registries is two images. bundle/modules/distribution finds them by the same rule.
+// A digest after the tag is left out.
 func Rename(image string) (string, error) {
-	ref, err := name.ParseReference(image)
+	tagged, _, pinned := strings.Cut(image, "@")
+	tag, err := parseTag(tagged)
 	if err != nil {
 		return "", fmt.Errorf("%q is not the name of an image: write it as shop/web:1", image)
 	}
-	tag, ok := ref.(name.Tag)
-	if !ok {
-		return "", fmt.Errorf("%q has a digest and no tag: give it a name with --name", image)
+	if pinned && !strings.HasSuffix(tagged, ":"+tag.TagStr()) {
+		return "", fmt.Errorf("%q has a digest and no tag: write one before the @, as in nginx:1.29@sha256:..., or give it a name with --name", image)
 	}
-	path := ref.Context().RepositoryStr()
-	if ref.Context().RegistryStr() == name.DefaultRegistry {
+	path := tag.RepositoryStr()
+	switch from := tag.RegistryStr(); from {
+	case inventory.ClusterRegistry:
+	case name.DefaultRegistry:
 		path = strings.TrimPrefix(path, "library/")
+	default:
+		path = strings.ToLower(strings.ReplaceAll(from, ":", "_")) + "/" + path
 	}
 	return path + ":" + tag.TagStr(), nil
 }

@@ -32,7 +32,8 @@ import (
 func TestRename(t *testing.T) {
 	for image, want := range map[string]string{
 		"nginx": "nginx:latest", "docker.io/library/nginx:1.29": "nginx:1.29", "shop/web:1": "shop/web:1",
-		"registry.muster.local/shop/web:1": "shop/web:1", "quay.io/library/a:2": "library/a:2", "localhost:5000/a:3": "a:3",
+		"registry.muster.local/shop/web:1": "shop/web:1", "quay.io/library/a:2": "quay.io/library/a:2", "localhost:5000/a:3": "localhost_5000/a:3",
+		"registry.muster.local/quay.io/a/b:1": "quay.io/a/b:1", "quay.io/a/b:1@sha256:" + strings.Repeat("0", 64): "quay.io/a/b:1",
 	} {
 		if got, err := images.Rename(image); err != nil || got != want {
 			t.Errorf("%s: %q, %v; want %q", image, got, err, want)
@@ -202,7 +203,7 @@ func TestFetch(t *testing.T) {
 		platforms []string
 		listed    string
 	}{{nil, "linux/amd64 linux/arm64"}, {[]string{"linux/arm64"}, "linux/arm64"}} {
-		i, err := images.Fetch(t.Context(), from.Host+"/shop/web:1", test.platforms)
+		i, err := images.Fetch(t.Context(), from.Host+"/shop/web:1", "", test.platforms)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -214,8 +215,15 @@ func TestFetch(t *testing.T) {
 			t.Errorf("%q: %+v, %v", test.platforms, all, err)
 		}
 	}
-	if _, err := images.Fetch(t.Context(), from.Host+"/shop/web:1", []string{"linux/riscv64"}); err == nil {
+	if _, err := images.Fetch(t.Context(), from.Host+"/shop/web:1", "", []string{"linux/riscv64"}); err == nil {
 		t.Error("no image for the platform, and no error")
+	}
+	pinned := from.Host + "/shop/web@" + want.String()
+	if i, err := images.Fetch(t.Context(), pinned, "web:2", nil); err != nil || i.Name != "web:2" {
+		t.Errorf("by its digest: %q, %v", i.Name, err)
+	}
+	if _, err := images.Fetch(t.Context(), pinned, "web:2", []string{"linux/arm64"}); err == nil {
+		t.Error("an image gets another digest than the one in its name")
 	}
 }
 

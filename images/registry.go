@@ -3,6 +3,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -196,13 +197,13 @@ func (r Registry) Delete(ctx context.Context, image string) error {
 }
 
 // Fetch returns an image of another registry, for the given platforms, such as linux/amd64, or for all of them.
-// The login is that of `docker login`. Its layers are read when it is pushed.
-func Fetch(ctx context.Context, image string, platforms []string) (Image, error) {
-	to, err := Rename(image)
+// The login is that of `docker login`. Its layers are read when it is pushed. Without newName it keeps its name.
+func Fetch(ctx context.Context, image, newName string, platforms []string) (Image, error) {
+	to, err := Rename(cmp.Or(newName, image))
 	if err != nil {
 		return Image{}, err
 	}
-	from, err := parseTag(image)
+	from, err := name.ParseReference(image)
 	if err != nil {
 		return Image{}, err
 	}
@@ -217,6 +218,9 @@ func Fetch(ctx context.Context, image string, platforms []string) (Image, error)
 	all, err := d.ImageIndex()
 	if err != nil || len(platforms) == 0 {
 		return Image{to, all}, err
+	}
+	if _, pinned := from.(name.Digest); pinned {
+		return Image{}, fmt.Errorf("%s would have another digest with fewer platforms: leave out --platform, or the digest", image)
 	}
 	var found []string
 	all = mutate.RemoveManifests(all, func(d v1.Descriptor) bool {

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/muster-project/muster/internal/secret"
 )
@@ -32,6 +33,8 @@ type RegistryHost struct {
 	CA       string      `json:",omitempty"` // file on the host; empty: the CAs of the host
 	User     string      `json:",omitempty"` // empty: without a login
 	Password secret.Text `json:",omitempty"`
+	// DialTimeout is how long containerd waits for each connection before it tries the next host; 0: 30 s.
+	DialTimeout time.Duration `json:",omitempty"`
 }
 
 // Render returns the TOML document. It has passwords.

@@ -76,6 +76,10 @@ func outputs() map[string]renderer {
 			},
 			Server: templates.RegistryHost{User: "me", Password: "secret"},
 		},
+		"hosts-pushed.toml": templates.RegistryHosts{
+			Mirrors: []templates.RegistryHost{{URL: "https://10.96.0.11", CA: "/etc/kubernetes/pki/ca.crt", DialTimeout: 2 * time.Second}},
+			Server:  templates.RegistryHost{URL: "https://10.96.0.11/refused/v2", CA: "/etc/kubernetes/pki/ca.crt", DialTimeout: 2 * time.Second},
+		},
 		"hosts-server.toml":  templates.RegistryHosts{Server: templates.RegistryHost{URL: "https://10.96.0.11", CA: "/etc/kubernetes/pki/ca.crt"}},
 		"hosts-refused.toml": templates.RegistryHosts{Refused: "registries.only does not have this registry"},
 		"kubelet.service": templates.KubeletUnit{

@@ -130,6 +130,7 @@ func All() []Addon {
 			Options: []Option{
 				{Name: "size", Default: []string{"20Gi"}, Check: size},
 				{Name: "storageClass", Check: storageClass},
+				{Name: "mirror", Default: []string{"true"}, Check: boolean},
 			},
 		},
 	}

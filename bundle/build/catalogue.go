@@ -39,10 +39,8 @@ const (
 	k9sVersion    = "0.50.16"
 )
 
-// registry is the host part of image references. No such host exists: the images
-// are imported on each host, and a node that lacks one must not fetch it from a
-// registry.
-const registry = "muster.local/"
+// registry begins the references of images.
+const registry = bundle.Registry + "/"
 
 // staticLicenses is what a statically linked C library adds: glibc and, in runc,
 // libseccomp.

@@ -23,7 +23,7 @@ import (
 func newImagesCommand(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "images", Short: "Push images into the cluster's own registry, and list them",
-		Long:       "The add-on registry keeps images in the cluster, for nodes that reach no other registry. A pod uses them as `image: " + inventory.ClusterRegistry + "/shop/web:1`, on every node.",
+		Long:       "The add-on registry keeps images in the cluster, for nodes that reach no other registry. A pod uses them by their own names, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
 		SuggestFor: []string{"image", "registry"},
 	}
 	cmd.AddCommand(newImagesPushCommand(s), newImagesListCommand(s), newImagesRemoveCommand(s))
@@ -75,7 +75,7 @@ func newImagesPushCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&push.name, "name", "", "name in the cluster, such as shop/web:1 (default: its own, without the registry)")
+	cmd.Flags().StringVar(&push.name, "name", "", "name in the cluster, such as shop/web:1 (default: its own)")
 	cmd.Flags().BoolVar(&push.replace, "replace", false, "replace an image that has the same name and another content")
 	cmd.Flags().StringSliceVar(&push.platforms, "platform", nil, "of an IMAGE copy only these platforms, such as linux/amd64 (default: all)")
 	return cmd
@@ -105,10 +105,7 @@ func (p pushFlags) find(ctx context.Context, in io.Reader, arg string) (all []im
 	if !errors.Is(err, fs.ErrNotExist) || isPath {
 		return all, remove, err
 	}
-	one, err := images.Fetch(ctx, arg, p.platforms)
-	if err == nil && p.name != "" {
-		one.Name, err = images.Rename(p.name)
-	}
+	one, err := images.Fetch(ctx, arg, p.name, p.platforms)
 	return []images.Image{one}, func() {}, err
 }
 

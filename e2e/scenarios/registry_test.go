@@ -7,8 +7,11 @@ package scenarios
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,9 +21,11 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
@@ -42,16 +47,72 @@ func (u *user) images(t *testing.T) {
 		t.Errorf("list: %s", r)
 	}
 	for _, node := range nodes {
-		if got := u.runImage(t, node, image); !strings.Contains(got, "hello from the first image") {
-			t.Errorf("on %s the image prints %q", node, got)
+		u.wantImage(t, node, image, "the first image")
+	}
+	u.mirroredImages(t, nodes[1], first)
+	u.refusedImage(t, nodes[0])
+}
+
+const userMirror = "registries: {mirrors: {docker.io: ['http://10.77.0.1:5000']}}\n"
+
+// mirroredImages runs images by the names that they have in other registries, which the lab does not reach.
+func (u *user) mirroredImages(t *testing.T, node, first string) {
+	u.muster(t, "images", "push", first, "--name", "nginx:1.29")
+	u.muster(t, "images", "push", helloImage(t, "hello from quay"), "--name", "quay.io/shop/hello:1")
+	u.wantImage(t, node, "nginx:1.29", "the first image")
+	u.wantImage(t, node, "quay.io/shop/hello:1", "quay")
+
+	u.mirror(t, helloImage(t, "hello from the mirror"), "shop/hello:1", "shop/hello:2", "shop/hello:3")
+	u.edit(t, "addons:", userMirror+"addons:")
+	u.muster(t, "apply")
+	u.wantImage(t, node, "shop/hello:1", "the first image")
+	u.wantImage(t, node, "shop/hello:2", "the mirror")
+
+	// As if the node of the registry had failed. The chain has a priority before that of NAT.
+	u.on(t, node, "nft 'add table ip test; add chain ip test out { type filter hook output priority -300; }; add rule ip test out ip daddr 10.96.0.11 drop'")
+	u.wantImage(t, node, "shop/hello:3", "the mirror")
+	u.on(t, node, "nft delete table ip test")
+	pulled := u.kubectl(t, "get", "events", "--field-selector=reason=Pulled", "-o", "jsonpath={.items[*].message}")
+	_, took, _ := strings.Cut(pulled, `pulled image "shop/hello:3" in `)
+	took, _, _ = strings.Cut(took, " ")
+	if d, err := time.ParseDuration(took); err != nil || d > 25*time.Second { // containerd's default is 30 s for each connection
+		t.Errorf("without the registry a pull takes %q: %s", took, pulled)
+	}
+	u.edit(t, userMirror, "")
+}
+
+// mirror serves the image of an archive by several names at the address of userMirror, until the test ends.
+func (u *user) mirror(t *testing.T, archive string, names ...string) {
+	handler := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	serve(t, u.listen(t, "10.77.0.1:5000"), handler)
+	local := httptest.NewServer(handler) // this process is not in the lab's network
+	defer local.Close()
+	image, err := tarball.ImageFromPath(archive, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, one := range names {
+		tag, err := name.NewTag(local.Listener.Addr().String() + "/" + one)
+		if err == nil {
+			err = remote.Write(tag, image)
+		}
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
-	u.refusedImage(t, nodes[0])
+}
+
+// wantImage runs an image, which has to print where it is from.
+func (u *user) wantImage(t *testing.T, node, image, from string) {
+	t.Helper()
+	if got := u.runImage(t, node, image); !strings.Contains(got, "hello from "+from) {
+		t.Errorf("on %s %s prints %q, want that of %s", node, image, got, from)
+	}
 }
 
 // runImage runs an image on a node to its end, and returns its output.
 func (u *user) runImage(t *testing.T, node, image string) string {
-	pod := "hello-" + node
+	pod := "hello-" + strings.ToLower(rand.Text()[:8])
 	u.startPod(t, pod, node, image)
 	u.kubectl(t, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/"+pod, "--timeout=5m")
 	return u.kubectl(t, "logs", pod)
@@ -61,7 +122,7 @@ func (u *user) startPod(t *testing.T, pod, node, image string) {
 	u.kubectl(t, "run", pod, "--image="+image, "--restart=Never", `--overrides={"spec": {"nodeName": "`+node+`"}}`)
 }
 
-// refusedImage allows the cluster's registry only, without a restart of containerd. The pod's events have the reason.
+// refusedImage allows only images that were pushed, without a restart of containerd. For others, the pod's events have the reason.
 func (u *user) refusedImage(t *testing.T, node string) {
 	started := u.on(t, node, "systemctl show -P ActiveEnterTimestampMonotonic containerd")
 	u.edit(t, "addons:", "registries: {only: [registry.muster.local]}\naddons:")
@@ -69,6 +130,7 @@ func (u *user) refusedImage(t *testing.T, node string) {
 	if now := u.on(t, node, "systemctl show -P ActiveEnterTimestampMonotonic containerd"); now != started {
 		t.Error("containerd was restarted")
 	}
+	u.wantImage(t, node, "quay.io/shop/hello:1", "quay")
 	u.startPod(t, "refused", node, "quay.io/a/b:1")
 	eventually(t, time.Minute, "the reason in the events of the pod", func() error {
 		if text := u.kubectl(t, "describe", "pod", "refused"); !strings.Contains(text, "registries.only does not have this registry") {

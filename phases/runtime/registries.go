@@ -7,8 +7,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
@@ -19,9 +21,38 @@ import (
 // others is the directory for all registries without one of their own.
 const others = "_default"
 
+// mirrorTimeout limits each connection to the add-on's registry as a mirror, which delays the images of all
+// registries while its address does not answer. It allows for one lost SYN, which Linux repeats after a second.
+const mirrorTimeout = 2 * time.Second
+
 // registries returns the step that configures the registries of the inventory, and the one of the add-on.
 func registries(c phases.Cluster) (step.Registries, error) {
-	r := c.Registries
+	var all step.Registries
+	for _, name := range named(c.Registries) {
+		all.Hosts = append(all.Hosts, registry(c.Registries, name))
+	}
+	for _, s := range c.Registries.Servers {
+		if s.User != "" && s.Password.Text == "" {
+			all.Missing = s.Password.Source()
+		}
+	}
+	addon, on := c.Addon(catalogue.Registry)
+	if !on {
+		return all, nil
+	}
+	own, err := clusterRegistry(c)
+	if err != nil {
+		return all, err
+	}
+	if slices.Contains(addon.Options["mirror"], "true") {
+		all.Hosts = mirrored(c.Registries, all.Hosts, own)
+	}
+	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Config: templates.RegistryHosts{Server: own}})
+	return all, nil
+}
+
+// named returns the registries for which the inventory has settings, sorted, without that of the add-on.
+func named(r inventory.Registries) []string {
 	names := slices.Collect(maps.Keys(r.Mirrors))
 	names = append(names, r.Only...)
 	for _, s := range r.Servers {
@@ -31,22 +62,32 @@ func registries(c phases.Cluster) (step.Registries, error) {
 		names = append(names, inventory.AnyRegistry)
 	}
 	slices.Sort(names)
-	var all step.Registries
-	for _, name := range slices.Compact(names) {
-		if name != inventory.ClusterRegistry {
-			all.Hosts = append(all.Hosts, registry(r, name))
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == inventory.ClusterRegistry })
+}
+
+// mirrored returns the directories with the add-on's registry as the first mirror of all registries, except for
+// the bundle's: who may push images must not replace those of the cluster's own pods.
+func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.RegistryHost) []step.RegistryHosts {
+	for _, name := range []string{inventory.AnyRegistry, bundle.Registry} {
+		if !slices.Contains(named(r), name) {
+			one := registry(r, name)
+			one.Optional = true
+			all = append(all, one)
 		}
 	}
-	for _, s := range r.Servers {
-		if s.User != "" && s.Password.Text == "" {
-			all.Missing = s.Password.Source()
+	own.DialTimeout = mirrorTimeout
+	for i := range all {
+		if all[i].Name == bundle.Registry {
+			continue
+		}
+		config := &all[i].Config
+		config.Mirrors = slices.Insert(config.Mirrors, 0, own)
+		if config.Refused != "" {
+			config.Refused, config.Server = "", own
+			config.Server.URL += "/refused/v2" // returns the reason (bundle/modules/distribution/mirror.go)
 		}
 	}
-	own, on, err := clusterRegistry(c)
-	if on {
-		all.Hosts = append(all.Hosts, own)
-	}
-	return all, err
+	return all
 }
 
 // registry returns the directory of one registry, or of all others.
@@ -86,19 +127,14 @@ func login(r inventory.Registries, url, server string) templates.RegistryHost {
 	return h
 }
 
-// clusterRegistry returns the directory for the registry of the add-on. containerd does not use the
-// cluster's DNS, and connects to the address of the Service.
-func clusterRegistry(c phases.Cluster) (h step.RegistryHosts, on bool, err error) {
+// clusterRegistry returns the registry of the add-on. containerd does not use the cluster's DNS, and connects
+// to the address of the Service.
+func clusterRegistry(c phases.Cluster) (templates.RegistryHost, error) {
 	known, _ := catalogue.Find(catalogue.Registry)
-	if _, on = c.Addon(known.Name); !on {
-		return h, false, nil
-	}
 	ips, err := c.ServiceIP(known.ServiceIP)
 	if err != nil {
-		return h, false, err
+		return templates.RegistryHost{}, err
 	}
 	server := url.URL{Scheme: "https", Host: netip.AddrPortFrom(ips[0], 443).String()}
-	return step.RegistryHosts{Name: inventory.ClusterRegistry, Config: templates.RegistryHosts{
-		Server: templates.RegistryHost{URL: server.String(), CA: phases.PKI(pki.Kubernetes.CertFile())},
-	}}, true, nil
+	return templates.RegistryHost{URL: server.String(), CA: phases.PKI(pki.Kubernetes.CertFile())}, nil
 }

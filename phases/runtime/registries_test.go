@@ -92,3 +92,31 @@ func TestClusterRegistry(t *testing.T) {
 		t.Errorf("%q, CA %s", got, own.Config.Server.CA)
 	}
 }
+
+func TestClusterRegistryIsFirstMirror(t *testing.T) {
+	const own, harbor = "https://10.96.0.11:443", "https://harbor.example.org"
+	for _, test := range []struct {
+		options, entry string
+		want           map[string][]string
+	}{
+		{"{}", "{}", map[string][]string{"_default": {own, "itself"}, "muster.local": {"itself"}}},
+		{"{mirror: false}", "{only: [quay.io]}", map[string][]string{"_default": {"refused"}, "quay.io": {"itself"}}},
+		{"{}", "{mirrors: {docker.io: [" + harbor + "]}}", map[string][]string{"docker.io": {own, harbor, "itself"}, "_default": {own, "itself"}, "muster.local": {"itself"}}},
+		{"{}", "{only: [quay.io]}", map[string][]string{"quay.io": {own, "itself"}, "_default": {own, own + "/refused/v2"}, "muster.local": {"refused"}}},
+	} {
+		all, _ := configured(t, "addons: {registry: "+test.options+"}", "registries: "+test.entry)
+		delete(all, "registry.muster.local")
+		if len(all) != len(test.want) {
+			t.Errorf("%+v: %d directories", test, len(all))
+		}
+		for registry, want := range test.want {
+			if got := reached(all[registry]); !slices.Equal(got, want) {
+				t.Errorf("%s, %s: images of %s come from %q, want %q", test.options, test.entry, registry, got, want)
+			}
+		}
+	}
+	all, _ := configured(t, "addons: [registry]")
+	if others := all["_default"]; !others.Optional || others.Config.Mirrors[0].DialTimeout == 0 {
+		t.Errorf("it replaces the file of an administrator, or waits for 30 s: %+v", others)
+	}
+}

@@ -33,6 +33,8 @@ type RegistryHosts struct {
 	Name   string // as in images, or _default
 	Config templates.RegistryHosts
 	CA     string `json:",omitempty"` // of the registry's own certificate, PEM; see RegistryCA
+	// Optional leaves the directory as it is if an administrator has written it.
+	Optional bool `json:",omitempty"`
 }
 
 const (
@@ -62,9 +64,12 @@ func (r Registries) Touches() []Touch {
 }
 
 // files returns all files. Only root can read the configuration, as it may have passwords.
-func (r Registries) files() ([]File, error) {
+func (r Registries) files(h *host.Host) ([]File, error) {
 	var all []File
 	for _, one := range r.Hosts {
+		if one.Optional && administrators(h, one.Name) {
+			continue
+		}
 		text, err := one.Config.Render()
 		if err != nil {
 			return nil, fmt.Errorf("registry %s: %w", one.Name, err)
@@ -77,9 +82,19 @@ func (r Registries) files() ([]File, error) {
 	return all, nil
 }
 
+// administrators reports whether the directory of a registry has files that Do has not written: another hosts.toml, or
+// the certificates that containerd reads without one (core/remotes/docker/config/hosts.go, loadCertFiles).
+func administrators(h *host.Host, name string) bool {
+	if text, err := os.ReadFile(h.Path(registryFile(name, registryConfig))); err == nil {
+		return !strings.HasPrefix(string(text), templates.RegistryHeader)
+	}
+	certificates, _ := filepath.Glob(h.Path(registryFile(name, "*.c*rt"))) // .crt and .cert; the pattern is valid
+	return len(certificates) > 0
+}
+
 // Done compares all files. Without the passwords, it compares the rest.
 func (r Registries) Done(ctx context.Context, h *host.Host) (bool, error) {
-	all, err := r.files()
+	all, err := r.files(h)
 	if err != nil {
 		return false, err
 	}
@@ -113,7 +128,7 @@ func (r Registries) Do(ctx context.Context, h *host.Host) error {
 	if r.Missing != "" {
 		return fmt.Errorf("the operator's computer does not have the password for a registry: it would be in %s", r.Missing)
 	}
-	all, err := r.files()
+	all, err := r.files(h)
 	if err != nil {
 		return err
 	}

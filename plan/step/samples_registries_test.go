@@ -66,6 +66,25 @@ func TestRegistriesKeep(t *testing.T) {
 	}
 }
 
+func TestOptionalRegistries(t *testing.T) {
+	const dir = "/etc/containerd/certs.d/_default/"
+	s := step.Registries{Hosts: []step.RegistryHosts{{Name: "_default", Optional: true}}}
+	for _, test := range []struct {
+		file, text string
+		stays      bool
+	}{{"hosts.toml", "server = 'https://a'\n", true}, {"ca.crt", "pem", true}, {"hosts.toml", templates.RegistryHeader + "# former\n", false}} {
+		w := steptest.New(t)
+		w.Write(dir+test.file, 0o600, test.text)
+		done(t, w, s, test.stays)
+		if err := s.Do(t.Context(), w.Host); err != nil {
+			t.Fatal(err)
+		}
+		if text, _ := os.ReadFile(w.Host.Path(dir + "hosts.toml")); (string(text) == templates.RegistryHeader) == test.stays {
+			t.Errorf("%+v: hosts.toml is %q", test, text)
+		}
+	}
+}
+
 // Hosts receive the password, and no text for people has it.
 func TestRegistriesPassword(t *testing.T) {
 	s := hub("hunter2")

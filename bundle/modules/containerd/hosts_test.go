@@ -105,6 +105,28 @@ func TestRefused(t *testing.T) {
 	t.Log(err)
 }
 
+// The cluster's registry receives the name of the image's registry. Its reason for a refusal is in the error, and
+// not the 404 before it.
+func TestRefusedAfterClusterRegistry(t *testing.T) {
+	_, ca, _ := server(t) // all servers of httptest have the same certificate
+	var first string
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/refused/v2/") {
+			first = r.URL.String()
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, `{"errors": [{"code": "DENIED", "message": "the reason"}]}`)
+	}))
+	defer s.Close()
+	found := hosts(t, "_default", "hosts-pushed.toml", "https://10.96.0.11", s.URL, "/etc/kubernetes/pki/ca.crt", ca)
+	_, _, err := docker.NewResolver(docker.ResolverOptions{Hosts: found}).Resolve(t.Context(), "quay.io/a/b:1")
+	if err == nil || !strings.Contains(err.Error(), "the reason") || first != "/v2/a/b/manifests/1?ns=quay.io" {
+		t.Errorf("%v, after a request for %s", err, first)
+	}
+}
+
 func TestWithoutSettings(t *testing.T) {
 	all, err := hosts(t, "quay.io", "hosts.toml")("quay.io")
 	if err != nil || len(all) != 1 || all[0].Host != "quay.io" {

@@ -8,6 +8,7 @@
 //     cluster's CA that has one of certain groups may change images.
 //   - It has to be stopped while unused layers are deleted. This one deletes them when no client has
 //     changed an image for an hour.
+//   - It is the mirror of one registry at most. This one is a mirror of all, with the images that were pushed.
 //   - It has the clients of the storage of three clouds, which make it three times as large.
 package main
 

@@ -35,7 +35,7 @@ type store struct {
 
 func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		s.images.ServeHTTP(w, r)
+		s.pull(w, r)
 		return
 	}
 	who, may := publisher(r.TLS, s.publishers)
