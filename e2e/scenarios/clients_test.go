@@ -5,12 +5,18 @@
 package scenarios
 
 import (
+	"bytes"
+	"context"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/creack/pty"
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/lab"
@@ -40,6 +46,7 @@ func TestClients(t *testing.T) {
 	}
 	u.client(t, "helm", "install", "hello", "testdata/chart", "--set", "greeting=from-helm", "--wait")
 	u.crictlFinds(t, u.kubectl(t, "get", "pod", "hello", "-o", "jsonpath={.spec.nodeName}"), "hello", "from-helm")
+	u.k9sShows(t, "hello", "coredns-")
 	u.client(t, "helm", "uninstall", "hello", "--wait")
 	if left := u.kubectl(t, "get", "pod", "hello", "--ignore-not-found"); left != "" {
 		t.Errorf("left after helm uninstall: %s", left)
@@ -71,6 +78,30 @@ func (u *user) clientVersions(t *testing.T, dir string) {
 		}
 		if got := u.client(t, name, args...); !slices.Contains(strings.Fields(got), "v"+a.Version) {
 			t.Errorf("%s prints %q, want v%s", name, got, a.Version)
+		}
+	}
+}
+
+// k9sShows runs k9s in a pseudo terminal until it has drawn the names of some pods.
+func (u *user) k9sShows(t *testing.T, pods ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), slowest*30*time.Second)
+	defer cancel()
+	// Only cells that change are drawn: over the splash screen a name could be in parts.
+	cmd := exec.CommandContext(ctx, filepath.Join(u.dir, "k9s"), "--splashless", "--all-namespaces", "--command", "pods")
+	cmd.Env = append(slices.Clone(u.env), "TERM=xterm", "K9S_CONFIG_DIR="+t.TempDir(), "K9S_LOGS_DIR="+t.TempDir())
+	terminal, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: 250})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer terminal.Close()
+	defer func() { cancel(); _ = cmd.Wait() }() // which reports that it was killed
+	var drawn bytes.Buffer
+	for _, pod := range pods {
+		for !bytes.Contains(drawn.Bytes(), []byte(pod)) {
+			if _, err := io.CopyN(&drawn, terminal, 1); err != nil {
+				t.Fatalf("k9s has ended without the pod %s: %v\n%q", pod, err, &drawn)
+			}
 		}
 	}
 }
