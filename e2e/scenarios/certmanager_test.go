@@ -5,13 +5,17 @@
 package scenarios
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +23,7 @@ import (
 	"github.com/muster-project/muster/lab"
 )
 
-// TestCertManager has certificates issued by a CA in the cluster, and served by the ingress.
+// TestCertManager has certificates issued by a CA in the cluster and by an ACME server, and served by the ingress.
 func TestCertManager(t *testing.T) {
 	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-certs", Machines: lab.Standard(1, 1, 0, 2048)})
@@ -35,6 +39,7 @@ func TestCertManager(t *testing.T) {
 		{"a deleted certificate is issued again", u.reissued},
 		{"the webhook refuses a wrong Certificate", u.certificateRefused},
 		{"an Ingress and a Gateway get certificates", u.certificatesServed},
+		{"an ACME server issues one after an HTTP-01 challenge", u.challenged},
 		{"a dead webhook is repaired", u.webhookRepaired},
 		{"switched off with a dead webhook", u.certManagerOff},
 	} {
@@ -103,6 +108,68 @@ func (u *user) certificatesServed(t *testing.T) {
 			return tls.Client(conn, &tls.Config{ServerName: name, RootCAs: roots}).HandshakeContext(ctx)
 		})
 	}
+}
+
+// challenged gets a certificate as docs/addons.md describes it for Let's Encrypt. Both cert-manager and the server
+// request the token from the solver, through the ingress on w-1.
+func (u *user) challenged(t *testing.T) {
+	const name = "acme.default.svc.cluster.local" // pods resolve it by the Service in acme.yaml
+	u.on(t, "cp-1", "echo 10.77.0.21 "+name+" >>/etc/hosts")
+	issuer := filepath.Join(t.TempDir(), "issuer.yaml")
+	if err := os.WriteFile(issuer, fmt.Appendf(nil, acmeIssuer, base64.StdEncoding.EncodeToString(u.pebble(t))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	u.kubectl(t, "apply", "-f", "testdata/acme.yaml", "-f", issuer)
+	if r := u.run(t, "kubectl", "", "wait", "--for=create", "secret/acme", "--timeout=10m"); r.code != 0 {
+		t.Fatalf("%s\n%s\n%s", r, u.kubectl(t, "describe", "clusterissuers,orders,challenges,pods"), u.on(t, "cp-1", "journalctl -u pebble -n 50"))
+	}
+	pair, err := tls.X509KeyPair(u.secretFile(t, "acme", "tls.crt"), u.secretFile(t, "acme", "tls.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := pair.Leaf.VerifyHostname(name); err != nil || !strings.HasPrefix(pair.Leaf.Issuer.CommonName, "Pebble") {
+		t.Errorf("issued by %s: %v", pair.Leaf.Issuer, err)
+	}
+	eventually(t, time.Minute, "the challenge and its solver are deleted", func() error {
+		if left := u.kubectl(t, "get", "challenges,pods,services,ingresses", "-o", "name"); strings.Contains(left, "challenge") || strings.Contains(left, "solver") {
+			return errors.New(left)
+		}
+		return nil
+	})
+}
+
+const acmeIssuer = `apiVersion: cert-manager.io/v1
+kind: ClusterIssuer
+metadata: {name: pebble}
+spec:
+  acme:
+    server: https://10.77.0.11:14000/dir
+    caBundle: %s
+    privateKeySecretRef: {name: pebble-account}
+    solvers: [{http01: {ingress: {ingressClassName: traefik}}}]
+`
+
+// pebble starts Let's Encrypt's server for tests on cp-1, and returns the CA of its own certificate (PEM).
+func (u *user) pebble(t *testing.T) []byte {
+	program, err := os.ReadFile("/usr/bin/pebble")
+	if err != nil {
+		t.Fatalf("%v: `make e2e` installs the Debian package pebble", err)
+	}
+	server := newPrivateServer(t, "10.77.0.11")
+	config := `{"pebble": {"listenAddress": "10.77.0.11:14000", "certificate": "cert", "privateKey": "key", "httpPort": 80, "tlsPort": 443}}`
+	for file, content := range map[string][]byte{"pebble": program, "cert": server.cert, "key": server.key, "config": []byte(config)} {
+		if err := u.lab.Stream(t.Context(), "cp-1", "mkdir -p /opt/pebble && cat >/opt/pebble/"+file, bytes.NewReader(content), io.Discard); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// By default it sleeps, and refuses some requests at random.
+	u.on(t, "cp-1", "chmod +x /opt/pebble/pebble && systemd-run --unit pebble --working-directory /opt/pebble "+
+		"-E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 /opt/pebble/pebble -config config")
+	eventually(t, time.Minute, "pebble answers", func() error {
+		_, err := u.lab.Run(t.Context(), "cp-1", "curl --fail --silent --insecure https://10.77.0.11:14000/dir")
+		return err
+	})
+	return server.ca
 }
 
 // changeIssuer sends a change to the webhook.
