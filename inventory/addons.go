@@ -38,7 +38,13 @@ func (r *reader) addons(v value) []Addon {
 	if follow(v.node).Kind == yaml.MappingNode {
 		read := make(map[string]func(value))
 		for _, known := range catalogue.All() {
-			read[known.Name] = func(v value) { all = append(all, r.addon(v, known)) }
+			read[known.Name] = func(v value) {
+				if a, on := r.addon(v, known); on {
+					all = append(all, a)
+				} else {
+					r.disabled = append(r.disabled, a)
+				}
+			}
 		}
 		r.mapping(v, read)
 	} else {
@@ -94,9 +100,12 @@ func defaults(known catalogue.Addon) Addon {
 	return a
 }
 
-// addon reads the options of an add-on.
-func (r *reader) addon(v value, known catalogue.Addon) Addon {
-	a, n := defaults(known), follow(v.node)
+// EnabledKey is the key beside the options of an add-on that switches it off and keeps them.
+const EnabledKey = "enabled"
+
+// addon reads the options of an add-on, and whether it is switched on.
+func (r *reader) addon(v value, known catalogue.Addon) (Addon, bool) {
+	a, n, on := defaults(known), follow(v.node), true
 	switch {
 	case known.Entry != "":
 		r.elsewhere(v, known)
@@ -107,13 +116,20 @@ func (r *reader) addon(v value, known catalogue.Addon) Addon {
 		r.fault(v.path, fmt.Sprintf("write %s: {}", known.Name), "the add-on has no options")
 	default:
 		read := make(map[string]func(value))
+		if len(known.Options) > 0 {
+			read[EnabledKey] = func(v value) {
+				if b, ok := r.boolean(v); ok {
+					on = b
+				}
+			}
+		}
 		for _, o := range known.Options {
 			read[o.Name] = func(v value) { a.Options[o.Name] = r.option(v, o) }
 		}
 		r.mapping(v, read)
 		r.needed(v, known, a)
 	}
-	return a
+	return a, on
 }
 
 // needed reports options that need others, which have no value.

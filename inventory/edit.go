@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -15,10 +16,10 @@ import (
 )
 
 // SetAddon returns the text of an inventory file in dir with an add-on switched on or off. All other lines stay as they
-// are, and so do comments and base files. The error is that of ParseIn if the file has faults.
+// are, and so do comments, base files and the options of the add-on.
+// The error is that of ParseIn if the file has faults.
 func SetAddon(text []byte, dir, name string, on bool) ([]byte, error) {
-	parse := func(text []byte) (Inventory, error) { return ParseIn(bytes.NewReader(text), dir) }
-	before, err := parse(text)
+	before, options, err := parseWithOptions(text, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -30,12 +31,29 @@ func SetAddon(text []byte, dir, name string, on bool) ([]byte, error) {
 	}
 	before = before.without(name)
 	for _, changed := range addonEdits(text, name, on, before.Addons) {
-		after, err := parse(changed)
-		if _, is := after.Addon(name); err == nil && is == on && reflect.DeepEqual(after.without(name), before) {
+		after, kept, err := parseWithOptions(changed, dir)
+		lost := slices.ContainsFunc(options, func(a Addon) bool {
+			return !slices.ContainsFunc(kept, func(b Addon) bool { return reflect.DeepEqual(a, b) })
+		})
+		if _, is := after.Addon(name); err == nil && is == on && !lost && reflect.DeepEqual(after.without(name), before) {
 			return changed, nil
 		}
 	}
 	return nil, fmt.Errorf("the file has a form that muster does not edit: write `addons: [%s]` into it, or remove the add-on there", name)
+}
+
+// parseWithOptions is ParseIn, and also returns the add-ons whose options are not the defaults,
+// whether they are switched on or off.
+func parseWithOptions(text []byte, dir string) (Inventory, []Addon, error) {
+	r, f, err := read(bytes.NewReader(text), dir)
+	if err != nil {
+		return Inventory{}, nil, err
+	}
+	inv := f.inventory().in(dir)
+	return inv, slices.DeleteFunc(slices.Concat(inv.Addons, r.disabled), func(a Addon) bool {
+		known, _ := catalogue.Find(a.Name)
+		return reflect.DeepEqual(a, defaults(known))
+	}), nil
 }
 
 // without returns the inventory without an add-on.
@@ -64,8 +82,10 @@ func addonEdits(text []byte, name string, on bool, others []Addon) [][]byte {
 		all = append(all, slices.Concat(bytes.Join(lines[:from], nil), entry, bytes.Join(lines[to:], nil)))
 	}
 	if found {
-		if edited, err := editEntry(bytes.Join(lines[from:to], nil), name, on); err == nil {
-			add(edited)
+		for _, edit := range []func([]byte, string, bool) ([]byte, error){editEntry, markEntry} {
+			if edited, err := edit(bytes.Join(lines[from:to], nil), name, on); err == nil {
+				add(edited)
+			}
 		}
 	}
 	_, _, hasBase := entry(root, lines, "from")
@@ -91,6 +111,7 @@ func addonEdits(text []byte, name string, on bool, others []Addon) [][]byte {
 		add(fmt.Appendf(nil, "addons: {%s: null}\n", name))
 	}
 	add(fmt.Appendf(nil, "addons: [%s]\n", strings.Join(names, ", ")))
+	add(fmt.Appendf(nil, "addons: {%s: {%s: %t}}\n", name, EnabledKey, on))
 	return all
 }
 
@@ -127,6 +148,13 @@ func editEntry(text []byte, name string, on bool) ([]byte, error) {
 	}
 	i := slices.IndexFunc(list.Content, func(n *yaml.Node) bool { return n.Value == name })
 	switch {
+	case i >= 0 && size == 2 && len(follow(list.Content[i+1]).Content) > 0: // with options, which stay
+		options := list.Content[i+1]
+		at := keyIndex(options, EnabledKey)
+		if !on || at < 0 || options.Kind != yaml.MappingNode {
+			return nil, fmt.Errorf("add-on %s has options", name)
+		}
+		options.Content = slices.Delete(options.Content, at, at+2)
 	case !on || i >= 0: // with a null, which removes it from those of the base file
 		if i < 0 {
 			return nil, fmt.Errorf("add-on %s is not in the text", name)
@@ -142,9 +170,33 @@ func editEntry(text []byte, name string, on bool) ([]byte, error) {
 			list.Content = append(list.Content, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})
 		}
 	}
+	return encodeEntry(&doc)
+}
+
+// markEntry writes EnabledKey for an add-on into the text of the entry addons, if that is a mapping.
+func markEntry(text []byte, name string, on bool) ([]byte, error) {
+	var doc yaml.Node
+	if err := yaml.Unmarshal(text, &doc); err != nil {
+		return nil, err
+	}
+	at := doc.Content[0].Content[1]
+	for _, key := range []string{name, EnabledKey} {
+		if at.Kind != yaml.MappingNode {
+			return nil, fmt.Errorf("%s where key %s belongs", describe(at), key)
+		}
+		if keyIndex(at, key) < 0 {
+			at.Content = append(at.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})
+		}
+		at = at.Content[keyIndex(at, key)+1]
+	}
+	*at = yaml.Node{Kind: yaml.ScalarNode, Value: strconv.FormatBool(on), LineComment: at.LineComment}
+	return encodeEntry(&doc)
+}
+
+func encodeEntry(doc *yaml.Node) ([]byte, error) {
 	var out bytes.Buffer
 	enc := yaml.NewEncoder(&out)
 	enc.SetIndent(2)
-	err := enc.Encode(&doc)
+	err := enc.Encode(doc)
 	return out.Bytes(), err
 }

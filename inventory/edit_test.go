@@ -3,6 +3,7 @@
 package inventory_test
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -81,6 +82,34 @@ func TestSetAddonWithBaseFile(t *testing.T) {
 		}
 		if off, err := inventory.SetAddon(on, dir, "metrics-server", false); err != nil || string(off) != head+c.offAgain+hosts {
 			t.Errorf("%s: switched off: %v\n%s", name, err, off)
+		}
+	}
+}
+
+// With the default retention, the next apply would delete logs.
+func TestSetAddonKeepsOptions(t *testing.T) {
+	const head, hosts = "apiVersion: muster/v1\nfrom: base.yaml\ncluster: demo\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	for name, c := range map[string]struct{ base, on, off, onAgain string }{
+		"one line": {"", "addons: {logs: {retention: 365d}}\n", "addons: {logs: {retention: 365d, enabled: false}}\n", ""},
+		"lines": {
+			"", "addons:\n  logs:\n    retention: 30d # for audits\n  local-path: {}\n",
+			"addons:\n  logs:\n    retention: 30d # for audits\n    enabled: false\n  local-path: {}\n", "",
+		},
+		"in the base file": {"addons: {logs: {retention: 365d}}", "", "addons: {logs: {enabled: false}}\n", "addons: {logs: {}}\n"},
+		"off in the base file": {
+			"addons: {logs: {retention: 365d, enabled: false}}", "addons: {logs: {enabled: true}}\n", "addons: {logs: {enabled: false}}\n", "",
+		},
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "base.yaml"), []byte("kubernetes: 1.36.3\n"+c.base), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		off, err := inventory.SetAddon([]byte(head+c.on+hosts), dir, "logs", false)
+		if err != nil || string(off) != head+c.off+hosts {
+			t.Errorf("%s: switched off: %v\n%s", name, err, off)
+		}
+		if on, err := inventory.SetAddon(off, dir, "logs", true); err != nil || string(on) != head+cmp.Or(c.onAgain, c.on)+hosts {
+			t.Errorf("%s: switched on: %v\n%s", name, err, on)
 		}
 	}
 }

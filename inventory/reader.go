@@ -40,7 +40,9 @@ type reader struct {
 	spreadHosts int // hosts of ranges so far
 	// version is that of Kubernetes, as it is written.
 	version string
-	fields  map[string]map[string]any // see known
+	// disabled are the add-ons with `enabled: false`.
+	disabled []Addon
+	fields   map[string]map[string]any // see known
 }
 
 // fault records a fault at the line of the path, or of the nearest path above it

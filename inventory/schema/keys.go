@@ -71,7 +71,7 @@ func Keys() map[string][]Key {
 		if len(a.Options) == 0 {
 			continue
 		}
-		var keys []Key
+		keys := []Key{{inventory.EnabledKey, one(Boolean), "true", "false switches the add-on off, and keeps its options"}}
 		for _, o := range a.Options {
 			k := Key{Name: o.Name, Value: one(Single), Default: strings.Join(o.Default, ", ")}
 			if o.List {
