@@ -3,9 +3,9 @@
 package addons
 
 import (
-	"slices"
-
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/muster-project/muster/addons/catalogue"
 )
 
 // Percent returns a part of an option that is the size of a volume, in MiB.
@@ -18,10 +18,12 @@ func (i Input) Percent(option string, percent int64) (int64, error) {
 	return size.Value() >> 20 * percent / 100, err
 }
 
-// OwnVolume reports whether the add-on has a PersistentVolumeClaim: if its option storageClass is
-// set, or local-path is the default.
-func (i Input) OwnVolume() (bool, error) {
+// VolumeClass returns the StorageClass of an add-on that can also run without a volume: its
+// option storageClass, or else that of local-path if this is switched on. Empty: it has no volume.
+func (i Input) VolumeClass() (string, error) {
 	class, err := i.Option("storageClass")
-	local, _ := i.Inventory.Addon("local-path")
-	return class != "" || slices.Contains(local.Options["default"], "true"), err
+	if class == "" && i.Has(catalogue.LocalPath) {
+		class = catalogue.LocalPath
+	}
+	return class, err
 }

@@ -3,6 +3,7 @@
 package addons_test
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,7 @@ func TestDataIsOnAVolume(t *testing.T) {
 		class string
 		local []string // option default of local-path; nil: it is switched off
 		want  bool
-	}{{"", nil, false}, {"", []string{"false"}, false}, {"", []string{"true"}, true}, {"fast", nil, true}} {
+	}{{"", nil, false}, {"", []string{"false"}, true}, {"", []string{"true"}, true}, {"fast", nil, true}} {
 		options := map[string][]string{}
 		if test.class != "" {
 			options["storageClass"] = []string{test.class}
@@ -35,7 +36,7 @@ func TestDataIsOnAVolume(t *testing.T) {
 			pod := find[*appsv1.Deployment](t, a).Spec.Template.Spec
 			claimed := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
 			exists := slices.ContainsFunc(a.Objects, func(o addons.Object) bool {
-				return o.Kind == "PersistentVolumeClaim" && strings.Contains(string(o.YAML), "storageClassName") == (test.class != "")
+				return o.Kind == "PersistentVolumeClaim" && strings.Contains(string(o.YAML), `storageClassName: "`+cmp.Or(test.class, "local-path"))
 			})
 			if claimed != test.want || exists != test.want {
 				t.Errorf("%s: class %q, local-path %q: the pod has a claim: %t, and there is one: %t", name, test.class, test.local, claimed, exists)

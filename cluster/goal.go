@@ -82,7 +82,9 @@ type Converge struct {
 func (g Converge) validate(inv inventory.Inventory) error {
 	errs := listed(inv, g.Hosts)
 	for _, name := range g.DeleteData {
-		if _, on := inv.Addon(name); on {
+		if name == catalogue.LocalPath {
+			errs = append(errs, errors.New("the volumes of local-path belong to their claims: delete these with `kubectl delete pvc` while the add-on is switched on"))
+		} else if _, on := inv.Addon(name); on {
 			errs = append(errs, fmt.Errorf("the data of add-on %s is not deleted while it is switched on: run `muster addons disable %s` first", name, name))
 		} else if _, ok := catalogue.Find(name); !ok {
 			errs = append(errs, fmt.Errorf("no add-on has the name %q: there are %s", name, strings.Join(catalogue.Names(), ", ")))

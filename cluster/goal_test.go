@@ -184,3 +184,10 @@ func TestPlanCountsHostsThatAreDown(t *testing.T) {
 		}
 	}
 }
+
+// No object of the add-on has the volumes, so that the flag would delete nothing.
+func TestDeleteDataOfLocalPath(t *testing.T) {
+	if err := planner(t).Validate(cluster.Converge{DeleteData: []string{"local-path"}}); err == nil || !strings.Contains(err.Error(), "kubectl delete pvc") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -153,6 +153,8 @@ func (s State) known(inv inventory.Inventory, hosts []string) error {
 type Replace struct {
 	Host   string
 	Ignore []string // as of Converge
+	// DeleteLocalData allows it although the old machine had volumes of local-path.
+	DeleteLocalData bool
 }
 
 func (g Replace) validate(inv inventory.Inventory) error {
@@ -181,7 +183,7 @@ func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	s = s.after(gone)
-	tasks, err := leave.Remove(joined.phases(s, g.Host), gone, leave.Drain{})
+	tasks, err := leave.Remove(joined.phases(s, g.Host), gone, leave.Drain{DeleteLocalData: g.DeleteLocalData})
 	if err != nil {
 		return plan.Plan{}, err
 	}

@@ -17,6 +17,13 @@ const (
 	Registry        = "registry"
 )
 
+// LocalPath is the add-on that has the volumes of others, and its StorageClass. Logs keeps data
+// on all nodes, too.
+const (
+	LocalPath = "local-path"
+	Logs      = "logs"
+)
+
 // Addon is an add-on.
 type Addon struct {
 	Name  string // in the inventory
@@ -94,7 +101,7 @@ func All() []Addon {
 			},
 		},
 		{
-			Name: "local-path", About: "volumes on the disks of the nodes, by the default StorageClass",
+			Name: LocalPath, About: "volumes on the disks of the nodes, by the default StorageClass",
 			Images: []Image{{"local-path-provisioner", Nodes}}, Directories: "directories",
 			Options: []Option{
 				{Name: "directories", List: true, Default: []string{"/var/lib/muster-volumes"}, Check: directory},
@@ -102,7 +109,7 @@ func All() []Addon {
 			},
 		},
 		{
-			Name: "logs", About: "logs of all pods and of the hosts' units in one place, with a web page to search them",
+			Name: Logs, About: "logs of all pods and of the hosts' units in one place, with a web page to search them",
 			Images: []Image{{"victoria-logs", Nodes}, {"vlagent", Nodes}}, Serving: []string{"logs"}, Directories: "buffer",
 			Options: []Option{
 				{Name: "retention", Default: []string{"30d"}, Check: days},

@@ -93,6 +93,9 @@ data:
     kind: Pod
     metadata:
       name: helper-pod
+      # It may start while its node is drained. The provisioner creates it again.
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
     spec:
       priorityClassName: system-node-critical
       automountServiceAccountToken: false

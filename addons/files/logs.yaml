@@ -28,7 +28,7 @@ subjects:
 - kind: ServiceAccount
   namespace: kube-system
   name: logs
-{{- if .OwnVolume}}
+{{- if .VolumeClass}}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -37,9 +37,7 @@ metadata:
   name: logs
 spec:
   accessModes: [ReadWriteOnce]
-{{- with .Option "storageClass"}}
-  storageClassName: {{. | quote}}
-{{- end}}
+  storageClassName: {{.VolumeClass | quote}}
   resources:
     requests:
       storage: {{.Option "size"}}
@@ -159,7 +157,7 @@ spec:
           readOnly: true
       volumes:
       - name: data
-{{- if .OwnVolume}}
+{{- if .VolumeClass}}
         persistentVolumeClaim:
           claimName: logs
 {{- else}}

@@ -240,7 +240,7 @@ data:
         expr: vector({{.Inventory.Backup.Every.Seconds}})
   rules.yaml: |
 {{text "rules/monitoring.yaml" 4}}
-{{- if .OwnVolume}}
+{{- if .VolumeClass}}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -249,9 +249,7 @@ metadata:
   name: monitoring
 spec:
   accessModes: [ReadWriteOnce]
-{{- with .Option "storageClass"}}
-  storageClassName: {{. | quote}}
-{{- end}}
+  storageClassName: {{.VolumeClass | quote}}
   resources:
     requests:
       storage: {{.Option "size"}}
@@ -409,7 +407,7 @@ spec:
             drop: [ALL]
       volumes:
       - name: data
-{{- if .OwnVolume}}
+{{- if .VolumeClass}}
         persistentVolumeClaim:
           claimName: monitoring
 {{- else}}

@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
@@ -88,6 +90,9 @@ func newApplyCommand(s streams) *cobra.Command {
 				c.LeaveOut = cluster.Absent
 			}
 			goal.Hosts, goal.Ignore = hosts, flags.ignore
+			if slices.Contains(goal.DeleteData, catalogue.Logs) {
+				fmt.Fprintln(s.err, buffersStay) //nolint:errcheck // progress that is not read is no fault
+			}
 			return c.converge(cmd.Context(), hosts, goal, flags)
 		},
 	}
@@ -100,6 +105,8 @@ func newApplyCommand(s streams) *cobra.Command {
 	cmd.Flags().BoolVar(&whole, "all", false, "change nothing unless every host can be reached")
 	return cmd
 }
+
+const buffersStay = "Logs that were not delivered stay in the buffer of each node (/var/lib/muster-logs by default): delete its files there."
 
 func newJoinCommand(s streams) *cobra.Command {
 	var flags runFlags

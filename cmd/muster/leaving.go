@@ -23,7 +23,7 @@ const drainTimeout = 5 * time.Minute
 
 func addDrain(cmd *cobra.Command, drain *leave.Drain) {
 	cmd.Flags().DurationVar(&drain.Timeout, "timeout", drainTimeout, "how long pods may take to leave a host")
-	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "evict pods whose emptyDir volumes are lost with them, too")
+	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "evict pods with emptyDir volumes, too, and remove hosts with volumes of local-path: the data is lost")
 	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "evict pods that no controller starts elsewhere, too")
 }
 
@@ -65,6 +65,9 @@ func (s *session) remove(ctx context.Context, g cluster.Remove, yes bool) error 
 		return untouched(err)
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(g.Hosts, ", "), s.Inventory.Cluster)
+	if g.Drain.DeleteLocalData && !g.Dead {
+		question += " It deletes the volumes of local-path there, with their data."
+	}
 	if err := s.confirm(ctx, yes, question); err != nil {
 		return err
 	}
@@ -186,6 +189,7 @@ func (s *session) printGone(name string) {
 
 func newReplaceCommand(s streams) *cobra.Command {
 	var flags runFlags
+	var goal cluster.Replace
 	cmd := &cobra.Command{
 		Use:   "replace HOST",
 		Short: "Have a new machine take the place of one that is dead",
@@ -200,10 +204,12 @@ func newReplaceCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			c.LeaveOut = cluster.AbsentOthers(hosts...)
-			return c.converge(cmd.Context(), hosts, cluster.Replace{Host: hosts[0], Ignore: flags.ignore}, flags)
+			goal.Host, goal.Ignore = hosts[0], flags.ignore
+			return c.converge(cmd.Context(), hosts, goal, flags)
 		},
 	}
 	flags.add(cmd)
+	cmd.Flags().BoolVar(&goal.DeleteLocalData, "delete-local-data", false, "continue although the old machine had volumes of local-path")
 	return cmd
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/kubeconfig"
+	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/pool"
 )
@@ -31,8 +32,8 @@ func newResetCommand(s streams) *cobra.Command {
 		Long: "Ends everything that runs in the cluster, deletes its data, replays the journal of\n" +
 			"each host backwards, and compares the host with how it was before the install.\n\n" +
 			"With names it takes these hosts out of the cluster, which goes on without them.\n" +
-			"Their pods end at once: `muster remove` moves them away first. Afterwards take the\n" +
-			"hosts out of the inventory.",
+			"Their pods end at once, and their volumes of local-path are deleted: `muster remove`\n" +
+			"moves pods away first. Afterwards take the hosts out of the inventory.",
 		RunE: func(cmd *cobra.Command, hosts []string) error {
 			c, err := flags.open(s, true)
 			if err != nil {
@@ -40,7 +41,7 @@ func newResetCommand(s streams) *cobra.Command {
 			}
 			defer c.close()
 			if len(hosts) > 0 {
-				return c.remove(cmd.Context(), cluster.Remove{Hosts: hosts}, yes)
+				return c.remove(cmd.Context(), cluster.Remove{Hosts: hosts, Drain: leave.Drain{DeleteLocalData: true}}, yes)
 			}
 			return c.reset(cmd.Context(), kube, yes)
 		},
@@ -54,7 +55,7 @@ func newResetCommand(s streams) *cobra.Command {
 // reset takes the whole cluster away. Hosts that cannot be reached are reported, and do
 // not keep the others from it.
 func (s *session) reset(ctx context.Context, kube kubeconfigFlags, yes bool) error {
-	question := fmt.Sprintf("This deletes cluster %s with all its data on %s.", s.Inventory.Cluster, plural(len(s.Inventory.Hosts), "host"))
+	question := fmt.Sprintf("This deletes cluster %s with all its data on %s, the volumes of local-path included.", s.Inventory.Cluster, plural(len(s.Inventory.Hosts), "host"))
 	if err := s.confirm(ctx, yes, question); err != nil {
 		return err
 	}

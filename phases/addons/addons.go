@@ -96,6 +96,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 			if h, _ := c.Host(other.Host); other.Part == "image" && needs(a.Name, h) {
 				t.Needs = append(t.Needs, other.ID(), cni.Ready(other.Host))
 			}
+			if other.Part == catalogue.LocalPath && keepsData(a) { // for its StorageClass
+				t.Needs = append(t.Needs, other.ID())
+			}
 		}
 		tasks = append(tasks, t)
 	}
@@ -116,14 +119,15 @@ func runs(i catalogue.Image, h inventory.Host) bool {
 // directories returns the steps for the directories of data, which every node has. Only root can
 // enter them.
 func directories(c phases.Cluster) step.List {
-	var steps step.List
+	var checks, steps step.List // one directory may be in another
 	for _, a := range c.Addons {
 		known, _ := catalogue.Find(a.Name)
 		for _, path := range a.Options[known.Directories] {
+			checks = append(checks, step.Unshared{Path: path, Option: "addons." + a.Name + "." + known.Directories})
 			steps = append(steps, step.Directory{Path: path, Mode: 0o700, Whole: true})
 		}
 	}
-	return steps
+	return append(checks, steps...)
 }
 
 // images returns the steps that import the images for the add-ons that can run on a host.
@@ -206,6 +210,11 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a, _ := c.Addon(name); keepsData(a) {
+		if objects, err = withClaim(c, a, objects); err != nil {
+			return nil, err
+		}
+	}
 	definitions, err := kinds(c, name)
 	if err != nil {
 		return nil, err
@@ -232,6 +241,10 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 		switch o := s.(type) {
 		case step.TLSSecret:
 			paths = append(paths, o.Collection()+"/"+o.Name)
+		case step.AddonClaim:
+			if o.YAML != "" {
+				paths = append(paths, o.Path())
+			}
 		case step.Object:
 			paths = append(paths, o.Path+"/"+o.Name)
 			switch path.Base(o.Path) {

@@ -3,6 +3,7 @@
 package addons_test
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -62,6 +63,7 @@ func apply(t *testing.T, w *steptest.World, tasks []plan.Task) []string {
 
 func controlPlane(t *testing.T) *steptest.World {
 	w := steptest.New(t)
+	w.API.Add("/apis/storage.k8s.io/v1/storageclasses/fast", `metadata: {annotations: {storageclass.kubernetes.io/is-default-class: "true"}}`)
 	for _, ca := range pki.CAs() {
 		cert, err := w.Upstream.Authority(t.Context(), ca)
 		if err != nil {
@@ -102,7 +104,7 @@ func TestAddonsComeAndGo(t *testing.T) {
 				t.Errorf("switched off: %q", changed)
 			}
 			for _, o := range objects {
-				hasData := strings.Contains(o, "customresourcedefinitions/") || strings.Contains(o, "persistentvolumeclaims/") || strings.HasPrefix(o, "/api/v1/namespaces/"+path.Base(o))
+				hasData := strings.Contains(o, "customresourcedefinitions/") || strings.Contains(o, "persistentvolumeclaims/") || path.Dir(o) == "/api/v1/namespaces"
 				if exists := w.API.Object(o) != nil; exists != hasData {
 					t.Errorf("switched off: %s is there: %t", o, exists)
 				}
@@ -199,5 +201,29 @@ func TestCertManager(t *testing.T) {
 	want := []string{"mutatingwebhookconfigurations/cert-manager-webhook", "validatingwebhookconfigurations/cert-manager-webhook", "admitted"}
 	if got := order[len(order)-3:]; !slices.Equal(got, want) {
 		t.Errorf("it ends with %q", got)
+	}
+}
+
+// A claim waits for the StorageClass, and a directory is checked before it is changed.
+func TestDataIsChecked(t *testing.T) {
+	var claims []string
+	for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), "addons: {local-path: {}, logs: {size: 1Ti}, registry: {storageClass: fast}}")...)) {
+		var checked []string
+		for _, s := range task.Steps {
+			switch s := s.(type) {
+			case step.Unshared:
+				checked = append(checked, s.Path)
+			case step.Directory:
+				if !slices.Contains(checked, s.Path) {
+					t.Errorf("%s: %s is not checked", task.ID(), s)
+				}
+			case step.AddonClaim:
+				waits := slices.Contains(task.Needs, plan.Task{Host: task.Host, Phase: task.Phase, Part: "local-path"}.ID())
+				claims = append(claims, fmt.Sprintf("%s %s %s any=%t waits=%t", s.Addon, s.Class, s.Size, s.AnyClass, waits))
+			}
+		}
+	}
+	if want := []string{"logs local-path 1Ti any=true waits=true", "registry fast 20Gi any=false waits=true"}; !slices.Equal(claims, want) {
+		t.Errorf("claims are %q", claims)
 	}
 }

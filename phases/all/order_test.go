@@ -122,6 +122,8 @@ func uses(s step.Step) (files, users []string) {
 		files = as(s.As)
 	case step.TLSSecret:
 		files = append(as(s.As), templates.PKIDir+"/"+s.Request.CA.CertFile())
+	case step.AddonClaim:
+		files = as(s.As)
 	case step.AddonObjects:
 		files = as(s.As)
 	case step.AddonPruned:

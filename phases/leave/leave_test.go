@@ -74,6 +74,7 @@ func TestRemove(t *testing.T) {
 	}{
 		"workers":       {hosts: []string{"w-1", "w-2"}, drain: minute},
 		"not-drained":   {hosts: []string{"w-1"}},
+		"with-data":     {hosts: []string{"w-1"}, drain: leave.Drain{Timeout: time.Minute, DeleteLocalData: true}},
 		"control-plane": {hosts: []string{"cp-3"}, drain: minute},
 		"two-of-three":  {hosts: []string{"cp-1", "cp-3"}, drain: minute},
 		"dead":          {hosts: []string{"cp-1"}, how: func(h *leave.Host) { h.Dead = true }},

@@ -19,7 +19,8 @@ import (
 // Drain is how pods leave a host before it is reset.
 type Drain struct {
 	Timeout time.Duration // 0 ends the pods at once, with the host's services
-	// DeleteLocalData and DeleteUnmanaged are those of step.Drain.
+	// DeleteLocalData and DeleteUnmanaged are those of step.Drain. The first also allows a host
+	// with volumes of local-path to leave the cluster.
 	DeleteLocalData, DeleteUnmanaged bool
 }
 
@@ -51,6 +52,11 @@ const nodeTimeout = 2 * time.Minute
 // the cluster without them; what concerns the API and etcd runs on its hosts.
 func Remove(c phases.Cluster, hosts []Host, d Drain) ([]plan.Task, error) {
 	r := removal{cluster: c, drain: d}
+	for _, h := range hosts {
+		if !d.DeleteLocalData && (h.Dead || !h.Stopped) {
+			r.checked = append(r.checked, h.Name)
+		}
+	}
 	for _, h := range hosts { // of all, or pods would move from one to the next
 		if !h.Dead {
 			r.cordons = append(r.cordons, step.Cordon{As: c.AsAdmin(), Node: h.Name, On: true, Temporary: true})
@@ -71,6 +77,7 @@ func Remove(c phases.Cluster, hosts []Host, d Drain) ([]plan.Task, error) {
 type removal struct {
 	cluster phases.Cluster
 	drain   Drain
+	checked []string // hosts that must have no volumes: none is changed unless all may leave
 	cordons step.List
 	tasks   []plan.Task
 	nodes   []plan.ID // the last task of each host
@@ -92,6 +99,9 @@ func (r *removal) host(h Host) error {
 		r.tasks, before = append(r.tasks, t), []plan.ID{t.ID()}
 	}
 	api, as := r.cluster.ControlPlane().Name, r.cluster.AsAdmin()
+	if len(r.checked) > 0 {
+		add(api, "volumes", step.List{step.NoLocalVolumes{As: as, Nodes: r.checked}})
+	}
 	if h.maybeMember() {
 		add(r.memberHost(), "quorum", step.List{step.MemberAbsent{Member: h.Name, WhatIf: true}}, r.member...)
 	}

@@ -5,6 +5,7 @@ package step
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -48,7 +49,16 @@ func recordAddon(ctx context.Context, h *host.Host, as host.Credentials, name st
 	return Object{As: as, Path: addonCollection, Name: addonRecord, YAML: string(text), Manager: FieldManager + "-addon-" + name}.Do(ctx, h)
 }
 
-// AddonObjects records the objects of an add-on before they are created.
+// managers is the part of an object's metadata with the clients that have written it (KEP-555).
+type managers struct{ ManagedFields []struct{ Manager string } }
+
+// hasMuster reports whether muster has written the object.
+func (m managers) hasMuster() bool {
+	return slices.ContainsFunc(m.ManagedFields, func(f struct{ Manager string }) bool { return f.Manager == FieldManager })
+}
+
+// AddonObjects records the objects of an add-on before they are created. It refuses objects that
+// another program has created: they would be overwritten, and deleted with the add-on.
 type AddonObjects struct {
 	As      host.Credentials
 	Addon   string
@@ -84,8 +94,46 @@ func (a AddonObjects) Do(ctx context.Context, h *host.Host) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
+	foreign, err := a.foreign(ctx, h, missing)
+	if err != nil {
+		return err
+	}
+	if len(foreign) > 0 {
+		return fmt.Errorf("add-on %s would overwrite objects that muster has not created: %s: switch it off, or uninstall what has created them. "+
+			"`kubectl annotate --field-manager=%s OBJECT handed-over=true` hands an object over to muster", a.Addon, strings.Join(foreign, ", "), FieldManager)
+	}
 	return recordAddon(ctx, h, a.As, a.Addon, append(have, missing...))
 }
+
+// foreign returns those of some objects that exist and that muster has never written, as kubectl
+// names them. Namespaces do not count: administrators create them in advance, for their Secrets.
+func (a AddonObjects) foreign(ctx context.Context, h *host.Host, objects []string) ([]string, error) {
+	var found []string
+	for _, o := range objects {
+		var object struct {
+			Metadata struct {
+				managers
+				Namespace string
+			}
+		}
+		err := getObject(ctx, h, a.As, o, &object)
+		if err != nil && !host.IsNotFound(err) {
+			return nil, err
+		}
+		if err != nil || collection(o) == "namespaces" || object.Metadata.hasMuster() {
+			continue
+		}
+		name := collection(o) + "/" + path.Base(o)
+		if object.Metadata.Namespace != "" {
+			name += " -n " + object.Metadata.Namespace
+		}
+		found = append(found, name)
+	}
+	return found, nil
+}
+
+// collection returns the plural of an object's kind, from its path.
+func collection(object string) string { return path.Base(path.Dir(object)) }
 
 // AddonPruned deletes the objects that an add-on no longer has. Those that hold data stay,
 // unless DeleteData is set.
@@ -108,7 +156,7 @@ var withData = []string{"persistentvolumeclaims", "namespaces", "customresourced
 // former returns the recorded objects that stay, and those to delete.
 func (a AddonPruned) former(recorded []string) (stay, former []string) {
 	for _, o := range recorded {
-		hasData := slices.Contains(withData, path.Base(path.Dir(o)))
+		hasData := slices.Contains(withData, collection(o))
 		if slices.Contains(a.Objects, o) || hasData && !a.DeleteData {
 			stay = append(stay, o)
 		} else {
@@ -140,7 +188,7 @@ func (a AddonPruned) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 	}
-	isPool := func(o string) bool { return path.Base(path.Dir(o)) == "ipaddresspools" }
+	isPool := func(o string) bool { return collection(o) == "ipaddresspools" }
 	if len(a.Objects) == 0 && slices.ContainsFunc(former, isPool) {
 		if err := freeAddresses(ctx, h, a.As); err != nil {
 			return err
@@ -191,9 +239,28 @@ func (a AddonsOff) Done(ctx context.Context, h *host.Host) (bool, error) {
 func (a AddonsOff) Do(ctx context.Context, h *host.Host) error {
 	off, err := a.off(ctx, h)
 	for _, one := range off {
+		if err == nil && one.DeleteData {
+			err = a.canDelete(ctx, h, one.Addon)
+		}
+	}
+	for _, one := range off {
 		if err == nil {
 			err = one.Do(ctx, h)
 		}
 	}
 	return err
+}
+
+// canDelete returns an error if the files of an add-on's volume would stay after its claim is
+// deleted.
+func (a AddonsOff) canDelete(ctx context.Context, h *host.Host, addon string) error {
+	if slices.Contains(a.On, localPath) {
+		return nil
+	}
+	c, err := getClaim(ctx, h, a.As, addonClaims+"/"+addon)
+	if err != nil || c == nil || c.Spec.StorageClassName != localPath || c.Spec.VolumeName == "" {
+		return err
+	}
+	return fmt.Errorf("the data of add-on %s is in a volume of local-path, which deletes no files while it is switched off: "+
+		"run `muster addons enable local-path` and this command again", addon)
 }

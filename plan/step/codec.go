@@ -13,6 +13,7 @@ import (
 var kinds = map[string]reflect.Type{
 	"absent":          reflect.TypeFor[Absent](),
 	"accepted":        reflect.TypeFor[Accepted](),
+	"addon-claim":     reflect.TypeFor[AddonClaim](),
 	"addon-objects":   reflect.TypeFor[AddonObjects](),
 	"addon-pruned":    reflect.TypeFor[AddonPruned](),
 	"addons-off":      reflect.TypeFor[AddonsOff](),
@@ -41,6 +42,7 @@ var kinds = map[string]reflect.Type{
 	"install":         reflect.TypeFor[Install](),
 	"keys-loaded":     reflect.TypeFor[KeysLoaded](),
 	"link":            reflect.TypeFor[Link](),
+	"local-volumes":   reflect.TypeFor[NoLocalVolumes](),
 	"manifest":        reflect.TypeFor[Manifest](),
 	"member-absent":   reflect.TypeFor[MemberAbsent](),
 	"member-alone":    reflect.TypeFor[MemberAlone](),
@@ -81,6 +83,7 @@ var kinds = map[string]reflect.Type{
 	"together":        reflect.TypeFor[Together](),
 	"trust":           reflect.TypeFor[Trust](),
 	"unit":            reflect.TypeFor[Unit](),
+	"unshared":        reflect.TypeFor[Unshared](),
 	"user":            reflect.TypeFor[User](),
 	"no-member":       reflect.TypeFor[NoMember](),
 	"restored":        reflect.TypeFor[RestoredMember](),

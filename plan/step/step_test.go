@@ -26,6 +26,8 @@ type sample struct {
 	follows func(w *steptest.World)
 	// fulfil makes a condition hold.
 	fulfil func(w *steptest.World)
+	// resolve removes what a step that only checks refuses.
+	resolve func(w *steptest.World)
 	// corrupt spoils what the step has done, by what is wrong then.
 	corrupt map[string]func(w *steptest.World)
 	// hopeless names corruptions that Do must not repair by itself.
@@ -40,6 +42,9 @@ func (s sample) do(t *testing.T, w *steptest.World, made step.Step) {
 	if s.fulfil != nil {
 		s.fulfil(w)
 		return
+	}
+	if s.resolve != nil {
+		s.resolve(w)
 	}
 	if err := made.Do(t.Context(), w.Host); err != nil {
 		t.Fatalf("%s: do: %v", made, err)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -115,7 +116,7 @@ func (a *API) get(target *url.URL) ([]byte, error) {
 	if o, ok := a.objects[target.Path]; ok {
 		return o.json()
 	}
-	if slices.Contains([]string{"deployments", "nodes", "pods", "poddisruptionbudgets", "secrets", "services", "statefulsets", "volumeattachments"}, path.Base(target.Path)) {
+	if slices.Contains([]string{"deployments", "nodes", "persistentvolumes", "pods", "poddisruptionbudgets", "secrets", "services", "statefulsets", "storageclasses", "volumeattachments"}, path.Base(target.Path)) {
 		return a.list(target)
 	}
 	return nil, &host.StatusError{Code: http.StatusNotFound, Message: target.Path + " not found"}
@@ -280,7 +281,11 @@ func (o *object) owned(field string) bool {
 func (o *object) json() ([]byte, error) {
 	c := o.clone()
 	setField(c.fields, []string{"metadata", "resourceVersion"}, fmt.Sprint(o.version))
-	setField(c.fields, []string{"metadata", "managedFields"}, []any{fmt.Sprint("as of ", o.version)})
+	var managed []any
+	for _, manager := range slices.Sorted(maps.Keys(o.owners)) {
+		managed = append(managed, map[string]any{"manager": manager, "time": fmt.Sprint("as of ", o.version)})
+	}
+	setField(c.fields, []string{"metadata", "managedFields"}, managed)
 	return json.Marshal(c.fields)
 }
 

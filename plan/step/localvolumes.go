@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/host"
+)
+
+// localPath is the name of an add-on, and of its StorageClass.
+const localPath = "local-path"
+
+// volumeNode is the annotation of a volume of local-path with the name of its node
+// (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
+const volumeNode = "local.path.provisioner/selected-node"
+
+// volume is a PersistentVolume.
+type volume struct {
+	Metadata struct {
+		Name        string
+		Annotations map[string]string
+	}
+	Spec struct {
+		StorageClassName              string
+		PersistentVolumeReclaimPolicy string
+		ClaimRef                      struct{ Namespace, Name string }
+	}
+	Status struct{ Phase string }
+}
+
+func listVolumes(ctx context.Context, h *host.Host, as host.Credentials) ([]volume, error) {
+	var list struct{ Items []volume }
+	err := getObject(ctx, h, as, "/api/v1/persistentvolumes", &list)
+	return list.Items, err
+}
+
+// NoLocalVolumes checks that nodes have no volumes of local-path, whose data are lost when their
+// hosts leave the cluster. Volumes whose claims are being deleted do not count.
+type NoLocalVolumes struct {
+	As    host.Credentials
+	Nodes []string
+}
+
+func (n NoLocalVolumes) String() string {
+	return "no volumes of local-path on " + strings.Join(n.Nodes, ", ")
+}
+
+// Touches returns nil: the step changes nothing on the host.
+func (n NoLocalVolumes) Touches() []Touch { return nil }
+
+// Done reports whether there are none.
+func (n NoLocalVolumes) Done(ctx context.Context, h *host.Host) (bool, error) {
+	found, err := n.withData(ctx, h)
+	return err == nil && len(found) == 0, err
+}
+
+// Do changes nothing: it returns an error with the volumes.
+func (n NoLocalVolumes) Do(ctx context.Context, h *host.Host) error {
+	found, err := n.withData(ctx, h)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	return fmt.Errorf("volumes of local-path would be lost: %s: save what is needed, delete the claims "+
+		"(`kubectl delete pvc --wait=false -n NAMESPACE NAME`) and run the command again; `muster apply` then creates those of add-ons again. "+
+		"--delete-local-data continues without the data and keeps the claims, whose pods do not start until you delete them", strings.Join(found, ", "))
+}
+
+// withData describes the volumes of the nodes whose data are still wanted.
+func (n NoLocalVolumes) withData(ctx context.Context, h *host.Host) ([]string, error) {
+	all, err := listVolumes(ctx, h, n.As)
+	if err != nil {
+		return nil, err
+	}
+	var found []string
+	for _, v := range all {
+		node := v.Metadata.Annotations[volumeNode]
+		if !slices.Contains(n.Nodes, node) {
+			continue
+		}
+		ref := v.Spec.ClaimRef
+		if v.Spec.PersistentVolumeReclaimPolicy != "Delete" {
+			found = append(found, fmt.Sprintf("PersistentVolume %s on %s (retained: delete it, too)", v.Metadata.Name, node))
+			continue
+		}
+		c, err := getClaim(ctx, h, n.As, fmt.Sprintf("/api/v1/namespaces/%s/persistentvolumeclaims/%s", ref.Namespace, ref.Name))
+		if err != nil {
+			return nil, err
+		}
+		if c != nil && c.Metadata.DeletionTimestamp == "" && c.Spec.VolumeName == v.Metadata.Name {
+			found = append(found, fmt.Sprintf("claim %s/%s on %s", ref.Namespace, ref.Name, node))
+		}
+	}
+	return found, nil
+}
