@@ -25,6 +25,7 @@ func TestAddons(t *testing.T) {
 	u.edit(t, "\nhosts:\n", "\naddons: {monitoring: {webhook: secret, watchdog: secret}}\nhosts:\n")
 	u.muster(t, "addons", "enable", "ingress", "local-path", "logs", "metrics-server", "registry")
 	t.Log(u.muster(t, "bundle", "build"))
+	u.foreignObject(t)
 	t.Log(u.muster(t, "apply"))
 	u.applyNothing(t, machines...)
 	u.kubectl(t, "apply", "-f", "testdata/addons.yaml")
@@ -43,6 +44,8 @@ func TestAddons(t *testing.T) {
 		{"an image is pushed and runs", u.images},
 		{"what others need is in one file", u.supported},
 		{"requests through the ports of a node", u.ingress},
+		{"a volume gets larger", u.largerVolume},
+		{"data is deleted on request", u.dataDeleted},
 		{"switched off", u.addonsOff},
 		{"reset leaves nothing", func(t *testing.T) { u.reset(t, bare) }},
 	} {
@@ -86,10 +89,65 @@ func (u *user) volumeStays(t *testing.T) {
 	starts(1)
 	u.kubectl(t, "delete", "pod", "-l", "app=keeper")
 	starts(2)
+	u.refused(t, "claim default/keeper", "remove", "w-1", "--yes")
+	if cordoned := u.kubectl(t, "get", "node", "w-1", "-o", "jsonpath={.spec.unschedulable}"); cordoned != "" {
+		t.Fatal("w-1 is cordoned after the refusal")
+	}
 	u.kubectl(t, "delete", "deployment/keeper", "pvc/keeper")
 	eventually(t, 2*time.Minute, "the volume is deleted", func() error {
 		if left := u.on(t, "w-1", "ls /var/lib/muster-volumes"); strings.Contains(left, "keeper") {
 			return errors.New(left)
+		}
+		return nil
+	})
+}
+
+// refused runs muster, which must fail with a text.
+func (u *user) refused(t *testing.T, want string, args ...string) {
+	t.Helper()
+	r := u.run(t, "muster", "", args...)
+	if printed := strings.Join(strings.Fields(r.stdout+r.stderr), " "); r.code == 0 || !strings.Contains(printed, want) {
+		t.Fatalf("muster %s, want %q: %s", strings.Join(args, " "), want, r)
+	}
+}
+
+// foreignObject has apply refuse an object of metrics-server that exists already, and then hands it over.
+func (u *user) foreignObject(t *testing.T) {
+	const object = "serviceaccounts/metrics-server"
+	u.kubectl(t, "create", "serviceaccount", "metrics-server", kubeSystem)
+	u.refused(t, "muster has not created: "+object, "apply")
+	if made := u.kubectl(t, "get", "deployment/metrics-server", kubeSystem, "--ignore-not-found"); made != "" {
+		t.Fatalf("after the refusal there is %s", made)
+	}
+	u.kubectl(t, "annotate", "--field-manager=muster", object, kubeSystem, "handed-over=true")
+}
+
+// largerVolume raises the limit of the logs, which stay in their volume.
+func (u *user) largerVolume(t *testing.T) {
+	volume := func() string { return u.kubectl(t, "get", "pvc/logs", kubeSystem, "-o", "jsonpath={.spec.volumeName}") }
+	before := volume()
+	u.edit(t, "logs: {}", "logs: {size: 20Gi}")
+	t.Log(u.muster(t, "apply"))
+	args := u.kubectl(t, "get", "deployment/logs", kubeSystem, "-o", "jsonpath={.spec.template.spec.containers[0].args}")
+	if after := volume(); after != before || !strings.Contains(args, "=16384MiB") {
+		t.Errorf("volume %s, before %s; arguments %s", after, before, args)
+	}
+}
+
+// dataDeleted deletes the files of the registry, which are on either node.
+func (u *user) dataDeleted(t *testing.T) {
+	exists := func() bool {
+		const list = "ls /var/lib/muster-volumes"
+		return strings.Contains(u.on(t, "cp-1", list)+u.on(t, "w-1", list), "_kube-system_registry")
+	}
+	if !exists() {
+		t.Fatal("the registry has no directory")
+	}
+	u.muster(t, "addons", "disable", "registry")
+	t.Log(u.muster(t, "apply", "--delete-data", "registry"))
+	eventually(t, 2*time.Minute, "the files of the registry are deleted", func() error {
+		if exists() {
+			return errors.New(u.kubectl(t, "get", "pv"))
 		}
 		return nil
 	})
@@ -107,7 +165,7 @@ func (u *user) addonsOff(t *testing.T) {
 			}
 		}
 	}
-	if got := u.kubectl(t, "get", "pvc", kubeSystem, "-o", "jsonpath={.items[*].metadata.name}"); got != "logs monitoring registry" {
+	if got := u.kubectl(t, "get", "pvc", kubeSystem, "-o", "jsonpath={.items[*].metadata.name}"); got != "logs monitoring" {
 		t.Errorf("data is in %q", got)
 	}
 	u.applyNothing(t, "cp-1", "w-1")
