@@ -43,7 +43,7 @@ down: $(BIN)/muster ## remove the machines of make up
 	$(BIN)/muster lab down --name $(LAB)
 
 unit race: PACKAGES_FOR = unit
-test: PACKAGES_FOR = unit acme
+test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios)
 
 .PHONY: test
 test: tools unit e2e ## unit tests, real kernel, the short scenarios on virtual machines; CONTRIBUTING.md lists the rest
@@ -91,7 +91,7 @@ race: tools ## the same with the race detector
 
 # The limit is for all scenarios together, and each of the long ones takes half an hour or more.
 .PHONY: e2e
-e2e: PACKAGES_FOR = acme
+e2e: PACKAGES_FOR = $(if $(MUSTER_E2E_ALL),scenarios)
 e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 adds the long scenarios: many hours
 	$(BIN)/muster bundle build
 	$(GOTEST) --packages ./e2e/... -- -tags vm -p 1 -count 1 -timeout $(if $(MUSTER_E2E_ALL),24h,80m)

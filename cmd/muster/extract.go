@@ -30,7 +30,7 @@ func newBundleExtractCommand(s streams, choice *bundleChoice) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "extract ARTIFACT...",
-		Short: "Take programs out of a bundle, such as kubectl, helm, k9s and crictl",
+		Short: "Take programs out of a bundle, such as kubectl and helm",
 		Long: "Writes the files of each artifact into a directory, checked.\n\n" +
 			"kubectl, helm and k9s are written for this computer, which has to run Linux. crictl is written\n" +
 			"for the hosts; if the bundle has both architectures, crictl is for amd64 and crictl-arm64 for arm64.\n\n" +

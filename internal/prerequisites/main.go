@@ -25,8 +25,8 @@ func group(name string) ([]string, bool) {
 		return append(sshtest.Packages(), "iproute2", "nftables"), true
 	case "arm64": // make arm64, and bundles for such hosts
 		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
-	case "acme": // make e2e, in which cert-manager gets a certificate from Let's Encrypt's server for tests
-		return []string{"pebble"}, true
+	case "scenarios": // the long ones of make e2e, which have a router with BGP, and Let's Encrypt's server for tests
+		return []string{"bird2", "pebble"}, true
 	case "trace": // make bench, which counts system calls
 		return []string{"strace"}, true
 	case "containers": // make shim-conformance, whose images are busybox and whose tests look into processes
@@ -40,7 +40,7 @@ func main() {
 	for _, name := range os.Args[1:] {
 		more, ok := group(name)
 		if !ok {
-			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want acme, arm64, containers, emulator, trace or unit\n", name)
+			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want arm64, containers, emulator, scenarios, trace or unit\n", name)
 			os.Exit(1)
 		}
 		all = append(all, more...)
