@@ -63,6 +63,13 @@ var sourceChanges = []sourceChange{
 	// new kernel finds the device busy and has no network (Linux 6.12 to at least
 	// 6.17).
 	{"arch/um/drivers/vector_user.c", "open(PATH_NET_TUN, O_RDWR)", "open(PATH_NET_TUN, O_RDWR | O_CLOEXEC)"},
+	// A process that is killed while it forks leaves a mark in place of the mappings that
+	// were not copied (kernel/fork.c, dup_mmap). exit_mmap stops there; UML took it for a
+	// pointer, and panicked.
+	{"arch/um/kernel/tlb.c", "um_tlb_mark_sync(mm, vma->vm_start, vma->vm_end);", `if (xa_is_zero(vma))
+			break;
+		else
+			um_tlb_mark_sync(mm, vma->vm_start, vma->vm_end);`},
 	// A page fault takes 0.1 ms where page tables are emulated: the process stops, UML
 	// maps the page, and the process stops again, for the host, when it uses the page.
 	// So the host maps a few pages at once, and a process that writes to new memory gets
