@@ -157,6 +157,26 @@ func (w *work) sendImages(ctx context.Context, c *cluster) error {
 const importImages = `printf '#!/bin/sh\nexec "$@"\n' >/usr/local/bin/sudo && chmod +x /usr/local/bin/sudo && ` +
 	templates.BinDir + `/ctr -n k8s.io images import -`
 
+// watch returns an error when a machine stops, or nil when ctx ends.
+func (c *cluster) watch(ctx context.Context) error {
+	for {
+		machines, err := c.lab.Machines()
+		if err != nil {
+			return err
+		}
+		for _, m := range machines {
+			if m.State == lab.Stopped {
+				return fmt.Errorf("the machine %s has stopped: `muster lab console --name %s %[1]s` shows why, in a run with -keep", m.Name, c.lab.Name())
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(5 * time.Second):
+		}
+	}
+}
+
 // close removes the lab, also when ctx has ended.
 func (c *cluster) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)

@@ -60,7 +60,7 @@ func (w *work) runAll(ctx context.Context, o options, specs []spec, r *results) 
 	return nil
 }
 
-// startBalancer starts the lab's load balancer. When that ends before stop is
+// startBalancer starts the lab's load balancer. When that or a machine ends before stop is
 // called, so does the context: specs would fail for no fault of the cluster.
 func (w *work) startBalancer(ctx context.Context, c *cluster) (_ context.Context, stop func() error) {
 	balancing, cancelBalancer := context.WithCancel(ctx)
@@ -68,7 +68,10 @@ func (w *work) startBalancer(ctx context.Context, c *cluster) (_ context.Context
 	b := newBalancer(w.say, c.lab.Namespace(), workers(), w.kubectl(), "--kubeconfig="+c.kubeconfig)
 	ended := make(chan error, 1)
 	go func() {
-		err := b.run(balancing)
+		both, ctx := errgroup.WithContext(balancing)
+		both.Go(func() error { return b.run(ctx) })
+		both.Go(func() error { return c.watch(ctx) })
+		err := both.Wait()
 		cancel(err)
 		ended <- err
 	}()
