@@ -156,6 +156,7 @@ func (v vm) kernel() {
 		"packets in pieces":            "ethtool -k vec0 | grep 'tx-scatter-gather-fraglist: off'",
 		"netem":                        "tc qdisc add dev vec0 root netem delay 1ms && tc qdisc del dev vec0 root",
 		"clock rate for the kubelet":   "grep 'cpu MHz' /proc/cpuinfo",
+		"killed while it forks":        "for i in $(seq 100); do bash -c 'while :; do (:) & done' & sleep 0.05; kill -9 $!; done 2>/dev/null",
 	} {
 		if _, err := v.lab.Run(v.Context(), "w-1", command); err != nil {
 			v.Errorf("%s: %v", what, err)
