@@ -119,7 +119,7 @@ func (u *user) foreignObject(t *testing.T) {
 	if made := u.kubectl(t, "get", "deployment/metrics-server", kubeSystem, "--ignore-not-found"); made != "" {
 		t.Fatalf("after the refusal there is %s", made)
 	}
-	u.kubectl(t, "annotate", "--field-manager=muster", object, kubeSystem, "handed-over=true")
+	u.kubectl(t, "annotate", object, kubeSystem, "muster-project.github.io/handed-over=true")
 }
 
 // largerVolume raises the limit of the logs, which stay in their volume.

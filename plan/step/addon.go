@@ -57,6 +57,9 @@ func (m managers) hasMuster() bool {
 	return slices.ContainsFunc(m.ManagedFields, func(f struct{ Manager string }) bool { return f.Manager == FieldManager })
 }
 
+// handedOver is the annotation with which an administrator lets muster overwrite an object.
+const handedOver = "muster-project.github.io/handed-over"
+
 // AddonObjects records the objects of an add-on before they are created. It refuses objects that
 // another program has created: they would be overwritten, and deleted with the add-on.
 type AddonObjects struct {
@@ -100,7 +103,7 @@ func (a AddonObjects) Do(ctx context.Context, h *host.Host) error {
 	}
 	if len(foreign) > 0 {
 		return fmt.Errorf("add-on %s would overwrite objects that muster has not created: %s: switch it off, or uninstall what has created them. "+
-			"`kubectl annotate --field-manager=%s OBJECT handed-over=true` hands an object over to muster", a.Addon, strings.Join(foreign, ", "), FieldManager)
+			"`kubectl annotate OBJECT %s=true` hands an object over to muster", a.Addon, strings.Join(foreign, ", "), handedOver)
 	}
 	return recordAddon(ctx, h, a.As, a.Addon, append(have, missing...))
 }
@@ -113,14 +116,15 @@ func (a AddonObjects) foreign(ctx context.Context, h *host.Host, objects []strin
 		var object struct {
 			Metadata struct {
 				managers
-				Namespace string
+				Namespace   string
+				Annotations map[string]string
 			}
 		}
 		err := getObject(ctx, h, a.As, o, &object)
 		if err != nil && !host.IsNotFound(err) {
 			return nil, err
 		}
-		if err != nil || collection(o) == "namespaces" || object.Metadata.hasMuster() {
+		if err != nil || collection(o) == "namespaces" || object.Metadata.hasMuster() || object.Metadata.Annotations[handedOver] == "true" {
 			continue
 		}
 		name := collection(o) + "/" + path.Base(o)
