@@ -159,7 +159,8 @@ var faults = FaultTable{
 		"on one subnet, the network may drop packets with pods' addresses, as EC2 and OpenStack do: set `network: {encapsulation: always}` and run " +
 			"`muster apply`; between subnets, allow UDP port 8472 (VXLAN), and between all hosts 51820 and 51821 with `backend: wireguard`. `ip route` has a route to each host's pods: `systemctl restart flanneld` sets it again"},
 	{"pods-mtu", "pod", "small answers arrive and large ones hang: TLS, uploads, `kubectl logs`",
-		"the network between the hosts loses packets of full size: give the hosts' links the MTU that it carries, then `systemctl restart flanneld`"},
+		"after a change of the pod network, pods from before it limit the MTU of their host: replace them, as `muster rolling --reboot` does. " +
+			"Otherwise the network between the hosts loses packets of full size: give the hosts' links the MTU that it carries, then `systemctl restart flanneld`"},
 	{"pod-api", "pod", "controllers and operators in pods report \"dial tcp 10.96.0.1:443: i/o timeout\"",
 		"see `journalctl -u muster-proxier` and `journalctl -u muster-balancer` on that host; a firewall may drop what pods send"},
 	{"pod-dns", "DNS", "programs in pods report \"no such host\" or \"i/o timeout\" for names of the cluster, always or sometimes",

@@ -16,24 +16,28 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/lab"
 )
 
-// network is a pod network, with its line in the inventory.
-type network struct{ name, line string }
+// network is a pod network, with its line in the inventory and the MTU of its pods.
+type network struct {
+	name, line string
+	mtu        int
+}
 
 const underlay = "underlay"
 
 func networks() []network {
 	return []network{
-		{"vxlan", "network: {encapsulation: always}"},
-		{"direct", ""},
-		{"wireguard", "network: {backend: wireguard}"},
-		{"host-gw", "network: {backend: host-gw}"},
-		{underlay, "network: {cni: underlay, underlay: {addresses: [10.77.0.100-10.77.0.119]}}"},
+		{"vxlan", "network: {encapsulation: always}", 1450},
+		{"direct", "", 1450},
+		{"wireguard", "network: {backend: wireguard}", 1420},
+		{"host-gw", "network: {backend: host-gw}", 1500},
+		{underlay, "network: {cni: underlay, underlay: {addresses: [10.77.0.100-10.77.0.119]}}", 1500},
 	}
 }
 
@@ -75,8 +79,7 @@ func measure(ctx context.Context, o options, services int, progress io.Writer) (
 	return all, nil
 }
 
-// change applies a network, and waits until both workers have the Services in their kernels. It deletes
-// their bridges, which keep their MTU; the reconciler creates them again.
+// change applies a network, and replaces the pods of CoreDNS, whose MTU would limit that of their hosts.
 func change(ctx context.Context, c *labcluster.Cluster, n network, services int) error {
 	if err := c.Configure(n.line, ""); err != nil {
 		return err
@@ -84,18 +87,27 @@ func change(ctx context.Context, c *labcluster.Cluster, n network, services int)
 	if _, err := c.Timed(ctx, "apply"); err != nil {
 		return err
 	}
-	for _, worker := range []string{"w-1", "w-2"} {
-		if _, err := c.Lab.Run(ctx, worker, "ip link delete cni0 || true"); err != nil {
-			return err
-		}
-		_, err := backoff.Retry(ctx, func() (string, error) {
-			return c.Lab.Run(ctx, worker, fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d", services))
-		}, backoff.WithBackOff(backoff.NewConstantBackOff(5*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
-		if err != nil {
-			return fmt.Errorf("%s has fewer than %d virtual servers: %w", worker, services, err)
-		}
+	client, err := c.Client()
+	if err != nil {
+		return err
 	}
-	return nil
+	if err := client.CoreV1().Pods("kube-system").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "k8s-app=kube-dns"}); err != nil {
+		return err
+	}
+	settled := fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d && ! ip -o link show type veth | grep -v 'mtu %d '", services, n.mtu)
+	_, err = backoff.Retry(ctx, func() ([]byte, error) {
+		for _, worker := range []string{"w-1", "w-2"} {
+			if _, err := c.Lab.Run(ctx, worker, settled); err != nil {
+				return nil, err
+			}
+		}
+		dns, err := client.AppsV1().Deployments("kube-system").Get(ctx, "coredns", metav1.GetOptions{})
+		if err == nil && (dns.Status.ReadyReplicas < *dns.Spec.Replicas || ptr.Deref(dns.Status.TerminatingReplicas, 0) > 0) {
+			err = errors.New("CoreDNS is not ready")
+		}
+		return nil, err
+	}, backoff.WithBackOff(backoff.NewConstantBackOff(3*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
+	return err
 }
 
 // createServices creates Services without selectors, each with one endpoint that does not exist.
