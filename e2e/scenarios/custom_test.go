@@ -32,7 +32,7 @@ func TestCustomNetwork(t *testing.T) {
 	}
 	u.kubectl(t, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=5m")
 
-	manifest := fileWith(t, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: own, namespace: kube-system}\ndata: {a: b}\n")
+	manifest := u.fileWith(t, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: own, namespace: kube-system}\ndata: {a: b}\n")
 	u.edit(t, "cni: custom", "cni: custom, manifests: ["+manifest+"]")
 	t.Log(u.muster(t, "apply"))
 	u.kubectl(t, "get", "configmap", "own", kubeSystem)

@@ -7,6 +7,7 @@ package scenarios
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -204,10 +205,10 @@ func (u *user) on(t *testing.T, machine, command string) string {
 	return strings.TrimSpace(out)
 }
 
-// fileWith returns the path of a temporary file.
-func fileWith(t *testing.T, text string) string {
+// fileWith returns the path of a new file. One in t.TempDir could have commas, at which kubectl splits it.
+func (u *user) fileWith(t *testing.T, text string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
+	path := filepath.Join(u.dir, rand.Text())
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -98,7 +98,7 @@ protocol bgp { local 10.77.0.1 as 64512; neighbor range 10.77.0.0/24 as 64513; i
 // routerLearns changes to addresses that only a route leads to, and back.
 func (u *user) routerLearns(t *testing.T, _ string) {
 	dir := t.TempDir()
-	bird := exec.CommandContext(t.Context(), "ip", "netns", "exec", u.lab.Namespace(), "bird", "-f", "-c", fileWith(t, router), "-s", filepath.Join(dir, "socket"))
+	bird := exec.CommandContext(t.Context(), "ip", "netns", "exec", u.lab.Namespace(), "bird", "-f", "-c", u.fileWith(t, router), "-s", filepath.Join(dir, "socket"))
 	if err := bird.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func TestNetworkPolicies(t *testing.T) {
 // policy creates a NetworkPolicy.
 func (u *user) policy(t *testing.T, namespace, name, spec string) {
 	t.Helper()
-	u.kubectl(t, "apply", "-f", fileWith(t, "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: "+name+", namespace: "+namespace+"}\nspec: "+spec+"\n"))
+	u.kubectl(t, "apply", "-f", u.fileWith(t, "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: "+name+", namespace: "+namespace+"}\nspec: "+spec+"\n"))
 }
 
 // firstMoments has new pods connect at once, before the API can have their addresses.

@@ -161,7 +161,7 @@ func (u *user) addressIsReserved(t *testing.T, address string) {
 		}
 	}
 	object := "apiVersion: networking.k8s.io/v1\nkind: IPAddress\nmetadata: {name: " + address + "}\nspec: {parentRef: {resource: pods, namespace: shop, name: other}}\n"
-	if r := u.run(t, "kubectl", "", "create", "-f", fileWith(t, object)); r.code == 0 || !strings.Contains(r.stderr, "already exists") {
+	if r := u.run(t, "kubectl", "", "create", "-f", u.fileWith(t, object)); r.code == 0 || !strings.Contains(r.stderr, "already exists") {
 		t.Errorf("a second object for %s: %s", address, r)
 	}
 }
