@@ -141,17 +141,31 @@ func ingressOpenings(inv inventory.Inventory) []opening {
 func sshOpenings(inv inventory.Inventory) []opening {
 	var all []opening
 	for _, h := range inv.Hosts {
-		port := strconv.Itoa(cmp.Or(h.SSH.Port, 22))
-		i := slices.IndexFunc(all, func(o opening) bool { return o.ports == port })
-		if i < 0 {
-			i, all = len(all), append(all, opening{group{name: "this computer"}, group{name: "hosts with SSH on " + port}, "tcp", port, "SSH"})
+		for _, number := range sshPorts(h) {
+			port := strconv.Itoa(number)
+			i := slices.IndexFunc(all, func(o opening) bool { return o.ports == port })
+			if i < 0 {
+				i, all = len(all), append(all, opening{group{name: "this computer"}, group{name: "hosts with SSH on " + port}, "tcp", port, "SSH"})
+			}
+			all[i].to.hosts = append(all[i].to.hosts, h)
 		}
-		all[i].to.hosts = append(all[i].to.hosts, h)
 	}
 	if len(all) == 1 {
 		all[0].to.name = "all hosts"
 	}
 	return all
+}
+
+// sshPorts returns the ports on which the SSH server of a host may listen. That of another address than
+// the host's own may be forwarded to the usual one.
+func sshPorts(h inventory.Host) []int {
+	const usual = 22
+	port := cmp.Or(h.SSH.Port, usual)
+	own := h.SSH.Host == "" || slices.ContainsFunc(h.Addresses(), func(a netip.Addr) bool { return a.String() == h.SSH.Host })
+	if own || port == usual {
+		return []int{port}
+	}
+	return []int{usual, port}
 }
 
 // PortsOf returns what firewalls have to let through in a cluster.

@@ -24,7 +24,7 @@ addons: {ingress: {nodeSelector: [edge=yes]}}
 hosts:
 - {name: cp-1, address: [192.0.2.1, "2001:db8::1"], roles: [control-plane]}
 - {name: db-1, address: [192.0.2.2, "2001:db8::2"], roles: [etcd], ssh: {port: 2222}}
-- {name: w-1, address: [192.0.2.3, "2001:db8::3"], roles: [worker], labels: {edge: "yes"}}
+- {name: w-1, address: [192.0.2.3, "2001:db8::3"], roles: [worker], labels: {edge: "yes"}, ssh: {host: 198.51.100.1, port: 2203}}
 - {name: w-2, address: [192.0.2.4, "2001:db8::4"], roles: [worker]}
 `))
 	if err != nil {
