@@ -28,23 +28,22 @@ func TestChoices(t *testing.T) {
 	u.muster(t, "init")
 	u.muster(t, "sample")
 	u.hello(t)
-	line := "\n"
+	line, link := "\n", "vec0"
 	for _, c := range []struct {
 		name, line string
 		link       string // by which packets for pods leave a host
 		mtu        int
 		programs   string // the proxy and the shim that run after a reboot
 	}{
+		{"to kube-proxy and runc", "\nnetwork: {proxy: kube-proxy}\nshim: runc\n", "vec0", 1450, "containerd-shim-runc-v2 kube-proxy"},
+		{"back to muster", "\n", "vec0", 1450, "containerd-shim-muster-v2 muster-proxier"},
+		{"to wireguard", "\nnetwork: {backend: wireguard}\n", "flannel-wg", 1420, "containerd-shim-muster-v2 muster-proxier"},
 		{"to tunnels", "\nnetwork: {encapsulation: always}\n", "flannel.1", 1450, "containerd-shim-muster-v2 muster-proxier"},
 		{"to host-gw", "\nnetwork: {backend: host-gw}\n", "vec0", 1500, "containerd-shim-muster-v2 muster-proxier"},
-		{"to wireguard", "\nnetwork: {backend: wireguard}\n", "flannel-wg", 1420, "containerd-shim-muster-v2 muster-proxier"},
-		{"to vxlan, kube-proxy and runc", "\nnetwork: {proxy: kube-proxy}\nshim: runc\n", "vec0", 1450, "containerd-shim-runc-v2 kube-proxy"},
-		{"back to muster", "\n", "vec0", 1450, "containerd-shim-muster-v2 muster-proxier"},
 	} {
 		u.edit(t, line+"hosts:\n", c.line+"hosts:\n")
-		line = c.line
 		ok := t.Run(c.name, func(t *testing.T) {
-			u.changeUnderLoad(t)
+			u.changeUnderLoad(t, c.link == link)
 			u.services(t)
 			u.routesReturn(t, c.link)
 			if left := u.on(t, "w-1", "nft list tables"); !strings.Contains(c.line, "kube-proxy") && strings.Contains(left, "kube-proxy") {
@@ -60,11 +59,13 @@ func TestChoices(t *testing.T) {
 		if !ok {
 			t.FailNow()
 		}
+		line, link = c.line, c.link
 	}
 }
 
 // changeUnderLoad applies the inventory, while one client makes new connections and another one keeps its own.
-func (u *user) changeUnderLoad(t *testing.T) {
+// The kernel ends a masqueraded connection whose link changes (net/netfilter/nf_nat_core.c, nf_nat_oif_changed).
+func (u *user) changeUnderLoad(t *testing.T, sameLink bool) {
 	const address = "10.77.0.21:30080"
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -91,7 +92,7 @@ func (u *user) changeUnderLoad(t *testing.T) {
 			t.Fail()
 		}
 	}
-	if n := connections.Load(); n != 1 {
+	if n := connections.Load(); n != 1 && sameLink {
 		t.Errorf("the client has lost its connection %d times", n-1)
 	}
 	client.CloseIdleConnections()
@@ -124,13 +125,8 @@ func (u *user) rebootWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.runsAgain(t, 3*time.Minute)
-	// The API has the pods as ready for some time, with their former addresses.
-	eventually(t, 2*time.Minute, "both pods answer", func() error {
-		for _, p := range u.hello(t) {
-			if out, err := u.lab.Run(t.Context(), "cp-1", "curl -sS -m 5 http://"+p.ip+":8080/hostname"); err != nil || out != p.name {
-				return fmt.Errorf("%s: %q, %w", p.name, out, err)
-			}
-		}
-		return nil
-	})
+	// The pods that replace those from before may both be on the host that was back first.
+	u.kubectl(t, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=5m")
+	u.kubectl(t, "delete", "pods", "-l", "app=hello")
+	u.hello(t)
 }
