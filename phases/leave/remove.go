@@ -126,7 +126,11 @@ func (r *removal) host(h Host) error {
 	case !h.Dead:
 		add(h.Name, "", Steps())
 	}
-	add(api, "node", step.List{revocation, step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
+	gone := step.List{revocation, step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}}
+	if r.drain.DeleteLocalData {
+		gone = append(gone, step.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
+	}
+	add(api, "node", gone)
 	r.nodes = append(r.nodes, before...)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/plan/step"
@@ -36,6 +37,14 @@ func dataSamples() []sample {
 				return step.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}
 			},
 			resolve: func(w world) { w.API.Set(logsClaim, "2026-03-01T12:00:00Z", "metadata", "deletionTimestamp") },
+			silence: silentAPI,
+		},
+		{
+			kind: "addon-claims-off",
+			make: func(w world) step.Step {
+				haveVolume(w, "w-1", "Delete")
+				return step.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}
+			},
 			silence: silentAPI,
 		},
 		{
@@ -98,6 +107,19 @@ func TestNoLocalVolumes(t *testing.T) {
 			must(w, step.NoObject{As: admin, Path: volumes, Name: "logs"}.Do(t.Context(), w.Host))
 		}
 		refuses(t, w, step.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}, test.want)
+	}
+}
+
+func TestNoAddonClaimsKeepsOthers(t *testing.T) {
+	for name, change := range map[string]func(world){
+		"on another node": func(w world) { haveVolume(w, "w-2", "Delete") },
+		"of a user":       func(w world) { haveVolume(w, "w-1", "Delete"); w.API.Add(logsClaim, "spec: {volumeName: pvc-1}") },
+	} {
+		w := steptest.New(t)
+		change(w)
+		if must(w, step.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}.Do(t.Context(), w.Host)); w.API.Object(logsClaim) == nil {
+			t.Errorf("a claim %s was deleted", name)
+		}
 	}
 }
 
