@@ -94,10 +94,12 @@ func openings(inv inventory.Inventory) []opening {
 		all = append(all, opening{nodes, nodes, "any", "", "packets between pods, with their own addresses"})
 	}
 	all = slices.Concat(all, sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
+	first, last := inv.Settings.NodePorts()
+	nodePorts := fmt.Sprintf("%d-%d", first, last)
 	return append(all,
 		opening{group{name: "clients of the API"}, groupOf(inv, []inventory.Role{inventory.ControlPlane}, nil), "tcp", strconv.Itoa(services.APIPort), "kubectl and others"},
-		opening{group{name: "clients of Services"}, nodes, "tcp", inv.Settings.NodePorts(), "NodePorts"},
-		opening{group{name: "clients of Services"}, nodes, "udp", inv.Settings.NodePorts(), "NodePorts"},
+		opening{group{name: "clients of Services"}, nodes, "tcp", nodePorts, "NodePorts"},
+		opening{group{name: "clients of Services"}, nodes, "udp", nodePorts, "NodePorts"},
 	)
 }
 

@@ -60,12 +60,17 @@ func (s Settings) ArgumentsOf(program string) map[string]string {
 	return all
 }
 
-const nodePortArgument = "service-node-port-range"
-
-// NodePorts returns the range of the NodePorts of Services, as FIRST-LAST. The default is that of the API
-// server (k8s.io/kubernetes/pkg/kubeapiserver/options).
-func (s Settings) NodePorts() string {
-	return cmp.Or(s.Arguments[APIServer][nodePortArgument], "30000-32767")
+// NodePorts returns the first and the last NodePort of Services: those of the API server's argument
+// (k8s.io/apimachinery/pkg/util/net, PortRange), or its default. The API server refuses other texts.
+func (s Settings) NodePorts() (first, last int) {
+	var sign rune
+	if _, err := fmt.Sscanf(s.Arguments[APIServer]["service-node-port-range"], "%d%c%d", &first, &sign, &last); err != nil {
+		return cmp.Or(first, 30000), cmp.Or(first, 32767)
+	}
+	if sign == '+' {
+		last += first
+	}
+	return first, last
 }
 
 // KubeletOf returns the fields of KubeletConfiguration that the file has for a host.
@@ -132,9 +137,6 @@ func (r *reader) arguments(v value) map[string]map[string]string {
 			r.entries(v, "arguments", "event-ttl: 3h", func(name string, v value) {
 				r.argument(v, program, name)
 				all[program][name] = r.text(v)
-				if program == APIServer && name == nodePortArgument {
-					r.nodePorts(v, all[program][name])
-				}
 			})
 		}
 	}
@@ -162,17 +164,6 @@ func (r *reader) argument(v value, program, name string) {
 		r.fault(v.path, "remove it", "the cluster does not work with another value than that of muster")
 	case field != "":
 		r.fault(v.path, "write it there", "the configuration file has a field for it: %s", field)
-	}
-}
-
-// nodePorts checks a range of NodePorts against the default of net.ipv4.ip_local_port_range.
-func (r *reader) nodePorts(v value, text string) {
-	const firstEphemeral = 32768
-	var first, last uint16
-	if _, err := fmt.Sscanf(text+"\n", "%d-%d\n", &first, &last); err != nil || first == 0 || last < first {
-		r.fault(v.path, "write it as 20000-32767", "%q is not a range of ports", text)
-	} else if last >= firstEphemeral {
-		r.fault(v.path, "write a range that ends with 32767 or before", "hosts use the ports from %d for their own connections, whose answers a Service there would get", firstEphemeral)
 	}
 }
 

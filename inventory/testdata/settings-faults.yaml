@@ -21,7 +21,7 @@ scheduler:
   clientConnection: {kubeconfig: /root/.kube/config, qps: fast}
   profiles: {schedulerName: packed}
 arguments:
-  kube-apiserver: {--event-ttl: 3h, oidc-issuer-url: "https://login.example.org", etcd-servers: "https://192.0.2.9:2379", service-node-port-range: 20000-40000}
+  kube-apiserver: {--event-ttl: 3h, oidc-issuer-url: "https://login.example.org", etcd-servers: "https://192.0.2.9:2379"}
   kubelet: {max-pods: 10, node-labels: a=b}
   etcd: {quota: 1}
 cloudProvider: aws

@@ -83,6 +83,11 @@ var checks = []check{
 		"loadBalancer.addresses in a subnet of each node", "write unused addresses of the nodes' subnet in the inventory, or announce the addresses to routers (loadBalancer: bgp). Where only some nodes have the subnet, give the others the label node.kubernetes.io/exclude-from-external-load-balancers"},
 	{"underlay", Error, strayUnderlay,
 		"network.underlay.addresses in a subnet of each node", "write unused addresses of the nodes' subnet in the inventory: the nodes answer ARP and ND requests for them, which reach only machines there"},
+	{"node-ports", Warning, func(s subject) string {
+		first, last := s.inventory.Settings.NodePorts()
+		return unless(last < 32768 || !s.host.IsNode(), fmt.Sprintf("NodePorts from %d to %d", first, last))
+	},
+		"NodePorts below 32768, where the ports of the host's own connections begin", "write a service-node-port-range that ends with 32767, or raise net.ipv4.ip_local_port_range with sysctl: a Service on such a port gets the answers for the host"},
 	{"networks", Error, overlaps,
 		"networks for pods and Services that overlap with no network of the host",
 		"choose other networks in the inventory (network: pods, services) before the install: a running cluster keeps them"},

@@ -84,3 +84,18 @@ func TestCustomNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestNodePorts(t *testing.T) {
+	for text, want := range map[string]string{"": "", "20000-32767": "", "30000": "", "20000-40000": "NodePorts from 20000 to 40000", "32000+1000": "NodePorts from 32000 to 33000"} {
+		inv, got := cluster(host("h", worker)), ""
+		inv.Settings.Arguments = map[string]map[string]string{inventory.APIServer: {"service-node-port-range": text}}
+		for _, f := range Check(inv, map[string]facts.Facts{"h": fit()}, nil) {
+			if f.Check == "node-ports" {
+				got = f.Measured
+			}
+		}
+		if got != want {
+			t.Errorf("%q: %q, want %q", text, got, want)
+		}
+	}
+}
