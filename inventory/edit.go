@@ -19,6 +19,10 @@ import (
 // are, and so do comments, base files and the options of the add-on.
 // The error is that of ParseIn if the file has faults.
 func SetAddon(text []byte, dir, name string, on bool) ([]byte, error) {
+	if crlf, lf := []byte("\r\n"), []byte("\n"); bytes.Contains(text, crlf) && bytes.Count(text, crlf) == bytes.Count(text, lf) {
+		changed, err := SetAddon(bytes.ReplaceAll(text, crlf, lf), dir, name, on)
+		return bytes.ReplaceAll(changed, lf, crlf), err
+	}
 	before, options, err := parseWithOptions(text, dir)
 	if err != nil {
 		return nil, err
@@ -83,8 +87,9 @@ func addonEdits(text []byte, name string, on bool, others []Addon) [][]byte {
 	}
 	if found {
 		for _, edit := range []func([]byte, string, bool) ([]byte, error){editEntry, markEntry} {
-			if edited, err := edit(bytes.Join(lines[from:to], nil), name, on); err == nil {
-				add(edited)
+			old := bytes.Join(lines[from:to], nil)
+			if edited, err := edit(old, name, on); err == nil {
+				add(withComments(edited, old))
 			}
 		}
 	}
@@ -115,8 +120,8 @@ func addonEdits(text []byte, name string, on bool, others []Addon) [][]byte {
 	return all
 }
 
-// entry returns the lines of a key at the top of the file and of its value. Comments and empty
-// lines after them belong to the next entry.
+// entry returns the lines of a key at the top of the file and of its value. Empty lines after
+// them, and comments that are not indented, belong to the next entry.
 func entry(root *yaml.Node, lines [][]byte, key string) (from, to int, found bool) {
 	i := slices.IndexFunc(root.Content, func(n *yaml.Node) bool { return n.Value == key && n.Column == 1 })
 	if i < 0 {
@@ -127,12 +132,28 @@ func entry(root *yaml.Node, lines [][]byte, key string) (from, to int, found boo
 		to = root.Content[i+2].Line - 1
 	}
 	for to > from+1 {
-		if line := bytes.TrimSpace(lines[to-1]); len(line) > 0 && line[0] != '#' {
+		if line := bytes.TrimSpace(lines[to-1]); len(line) > 0 && lines[to-1][0] != '#' {
 			break
 		}
 		to--
 	}
 	return from, to, true
+}
+
+// withComments returns an edited entry, followed by the comments of the old one that it lacks.
+func withComments(edited, old []byte) []byte {
+	var doc yaml.Node
+	if yaml.Unmarshal(old, &doc) != nil {
+		return edited
+	}
+	for nodes := []*yaml.Node{&doc}; len(nodes) > 0; nodes = slices.Concat(nodes[0].Content, nodes[1:]) {
+		for line := range strings.Lines(nodes[0].HeadComment + "\n" + nodes[0].LineComment + "\n" + nodes[0].FootComment) {
+			if line = strings.TrimSpace(line); !bytes.Contains(edited, []byte(line)) {
+				edited = fmt.Appendln(edited, line)
+			}
+		}
+	}
+	return edited
 }
 
 // editEntry changes the text of the entry addons. Without any add-on nothing is left of it.

@@ -113,3 +113,24 @@ func TestSetAddonKeepsOptions(t *testing.T) {
 		}
 	}
 }
+
+// A comment is not lost, and does not become an option of another add-on.
+func TestSetAddonKeepsComments(t *testing.T) {
+	const head, hosts = "apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\naddons:\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	const monitoring = "  monitoring:\n    retention: 7d\n"
+	for _, c := range []struct {
+		from, want string
+		on         bool
+	}{
+		{monitoring + "    # size: 50Gi\n", monitoring + "    # size: 50Gi\n  logs: {}\n", true},
+		{monitoring + "  logs:\n    # size: 50Gi\n", monitoring + "\n# size: 50Gi\n", false},
+		{"  - ingress\n  # - monitoring\n  - logs\n", "  - ingress\n# - monitoring\n", false},
+	} {
+		for _, end := range []string{"\n", "\r\n"} {
+			file := func(addons string) string { return strings.ReplaceAll(head+addons+hosts, "\n", end) }
+			if got, err := inventory.SetAddon([]byte(file(c.from)), "", "logs", c.on); err != nil || string(got) != file(c.want) {
+				t.Errorf("from\n%s\ngot %v\n%q", c.from, err, got)
+			}
+		}
+	}
+}

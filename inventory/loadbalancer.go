@@ -194,6 +194,14 @@ func checkLoadBalancer(r *reader, f file) {
 	n, used := f.inv.Network, addressesIn(r, f)
 	for i, p := range f.pool {
 		checkFree(r, f, p, f.pool[:i], used)
+		if last := p.First.As16()[15]; p.First == p.Last && p.First.Is4() && (last == 0 || last == 255) {
+			r.fault(p.path, "write another address", "%s is never assigned, as it ends with .0 or .255", p.text)
+		}
+		for _, peer := range f.inv.LoadBalancer.BGP.Peers {
+			if p.overlaps(AddressRange{peer.Address, peer.Address}) {
+				r.fault(p.path, "write unused addresses", "%s contains %s, which is a router of loadBalancer.bgp", p.text, peer.Address)
+			}
+		}
 		ofFamily := func(cidr netip.Prefix) bool { return cidr.Addr().Is4() == p.First.Is4() }
 		if len(n.Services) > 0 && r.clean("network") && !slices.ContainsFunc(n.Services, ofFamily) {
 			r.fault(p.path, "remove it, or give pods and services a CIDR of that family", "%s has %s addresses, and no Service has one", p.text, family(p.First))
