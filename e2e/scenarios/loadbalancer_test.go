@@ -76,9 +76,10 @@ func (u *user) bothAnswer(t *testing.T) {
 	})
 }
 
-// behindFirewalls has all hosts drop what `muster ports` does not list, until they are rebooted.
+// behindFirewalls has all hosts drop what `muster ports` does not list.
 func (u *user) behindFirewalls(t *testing.T, _ string) {
-	for _, machine := range []string{"cp-1", "w-1", "w-2"} {
+	machines := []string{"cp-1", "w-1", "w-2"}
+	for _, machine := range machines {
 		input, forward, _ := strings.Cut(u.muster(t, "ports", machine, "-o", "nftables").stdout, "# in the chain with the hook forward\n")
 		u.on(t, machine, "nft -f - <<'END'\ntable inet firewall {\nchain input {\ntype filter hook input priority 0; policy drop\n"+input+
 			"}\nchain forward {\ntype filter hook forward priority 0; policy drop\n"+forward+"}\n}\nEND")
@@ -86,6 +87,9 @@ func (u *user) behindFirewalls(t *testing.T, _ string) {
 	u.bothAnswer(t)
 	u.allConnect(t, 1430)
 	u.muster(t, "status")
+	for _, machine := range machines {
+		u.on(t, machine, "nft delete table inet firewall")
+	}
 }
 
 // router is the configuration of BIRD on this computer, in the lab's network.

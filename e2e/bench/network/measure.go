@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
@@ -91,7 +90,8 @@ func change(ctx context.Context, c *labcluster.Cluster, n network, services int)
 	if err != nil {
 		return err
 	}
-	if err := client.CoreV1().Pods("kube-system").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "k8s-app=kube-dns"}); err != nil {
+	dns := metav1.ListOptions{LabelSelector: "k8s-app=kube-dns"}
+	if err := client.CoreV1().Pods("kube-system").DeleteCollection(ctx, metav1.DeleteOptions{}, dns); err != nil {
 		return err
 	}
 	settled := fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d && ! ip -o link show type veth | grep -v 'mtu %d '", services, n.mtu)
@@ -101,13 +101,17 @@ func change(ctx context.Context, c *labcluster.Cluster, n network, services int)
 				return nil, err
 			}
 		}
-		dns, err := client.AppsV1().Deployments("kube-system").Get(ctx, "coredns", metav1.GetOptions{})
-		if err == nil && (dns.Status.ReadyReplicas < *dns.Spec.Replicas || ptr.Deref(dns.Status.TerminatingReplicas, 0) > 0) {
+		pods, err := client.CoreV1().Pods("kube-system").List(ctx, dns)
+		if err == nil && (len(pods.Items) < 2 || slices.ContainsFunc(pods.Items, unready)) {
 			err = errors.New("CoreDNS is not ready")
 		}
 		return nil, err
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(3*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
 	return err
+}
+
+func unready(p corev1.Pod) bool {
+	return p.DeletionTimestamp != nil || len(p.Status.ContainerStatuses) == 0 || !p.Status.ContainerStatuses[0].Ready
 }
 
 // createServices creates Services without selectors, each with one endpoint that does not exist.
