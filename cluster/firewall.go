@@ -81,11 +81,11 @@ func HostFirewall(inv inventory.Inventory, host inventory.Host) (input, forward 
 
 // missingRules returns a comment on rules that muster does not know.
 func missingRules(inv inventory.Inventory, host inventory.Host) string {
-	const ssh = "# The port of SSH is that of the inventory: compare it with `sshd -T | grep ^port` on the host.\n"
+	const ssh = "# Compare the port of SSH with `sshd -T | grep ^port` on the host.\n"
 	if inv.Network.CNI != inventory.CustomCNI || !host.IsNode() {
 		return ssh
 	}
-	return ssh + "# Add the ports that your pod network uses between nodes, such as UDP 8472 and TCP 4240 (Cilium)\n# or UDP 4789 and TCP 5473 (Calico): without them pods reach no other node.\n"
+	return ssh + "# Add the ports that your pod network uses between nodes, such as UDP 8472 and\n# TCP 4240 (Cilium), or UDP 4789 and TCP 5473 (Calico).\n"
 }
 
 // Nftables returns the rules of a host's own firewall, as nft reads them in its chains with the hooks

@@ -151,7 +151,12 @@ func setAddons(s streams, flags clusterFlags, names []string, on bool) error {
 			next = "`muster bundle build` adds it to the bundle, and then `muster apply` changes the cluster"
 		}
 	}
-	_, err = fmt.Fprintf(s.out, "%s is changed. Next: %s.\n", flags.file, next)
+	says := fmt.Sprintf("%s is changed. Next: %s.", flags.file, next)
+	registry, needs := inv.Addon(catalogue.Registry)
+	if _, has := inv.Addon(catalogue.LocalPath); needs && !has && len(registry.Options["storageClass"]) == 0 {
+		says += "\n" + paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` before.")
+	}
+	_, err = fmt.Fprintln(s.out, says)
 	return err
 }
 

@@ -68,7 +68,11 @@ func findArtifact(b *bundle.Bundle, name string, here platform) (bundle.Artifact
 	case "crictl-arm64":
 		return findClient(b, "crictl", "arm64", here)
 	}
-	return b.Lookup(name)
+	a, err := b.Lookup(name)
+	if err != nil {
+		err = fmt.Errorf("%w. Programs for your computer are kubectl, helm and k9s", err) // the first is no artifact
+	}
+	return a, err
 }
 
 // findLocalClient returns the artifact with a program of clientPages that runs here.

@@ -33,7 +33,7 @@ func newPortsCommand(s streams) *cobra.Command {
 			case rules != nil && len(hosts) == 0:
 				return fmt.Errorf("the rules for %s depend on the host: write `muster ports HOST -o %[1]s`", output)
 			case rules == nil && len(hosts) > 0:
-				return fmt.Errorf("%s are for the whole cluster: omit %s, or add -o nftables or -o firewalld", output, hosts[0])
+				return fmt.Errorf("the list of ports is for the whole cluster: omit %s, or add -o nftables or -o firewalld", hosts[0])
 			}
 			inv, _, err := readInventoryText(flags.file)
 			if err != nil {

@@ -6,10 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/screen"
@@ -172,18 +176,51 @@ func newVersionCommand(s streams) *cobra.Command {
 // printError shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func printError(s streams, err error) {
+	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columns(s.raw().err))) }
 	for _, e := range flatten(err) {
-		fmt.Fprintln(s.err, "muster:", e)
+		say(fmt.Sprint("muster: ", e))
 		var failed *plan.Error
 		if errors.As(e, &failed) {
 			for _, line := range failed.Evidence {
 				fmt.Fprintln(s.err, "    "+line)
 			}
 			if remedy := remedyFor(failed); remedy != "" {
-				fmt.Fprintln(s.err, "  next:", remedy)
+				say("  next: " + remedy)
 			}
 		}
 	}
+}
+
+// columns returns the width of a terminal, or 0 if out is none.
+func columns(out io.Writer) int {
+	if f, ok := out.(*os.File); ok {
+		if n, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return n
+		}
+	}
+	return 0
+}
+
+// foldWords breaks the lines of a text between words, and indents what follows a break. Unlike fold it
+// leaves longer words whole, such as paths, and with 0 columns all of the text.
+func foldWords(text string, columns int) string {
+	if columns == 0 {
+		return text
+	}
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		indent := strings.Repeat(" ", len(line)-len(strings.TrimLeft(line, " "))+2)
+		used := -1 // no space comes before the first word
+		words := strings.Split(line, " ")
+		for k, word := range words {
+			size := utf8.RuneCountInString(word)
+			if used += 1 + size; used > columns && used-size > len(indent) {
+				words[k], used = "\n"+indent+word, len(indent)+size
+			}
+		}
+		lines[i] = strings.ReplaceAll(strings.Join(words, " "), " \n", "\n")
+	}
+	return strings.Join(lines, "\n")
 }
 
 // remedyFor says what to do about a failed step.
