@@ -170,3 +170,20 @@ func (u *user) addonsOff(t *testing.T) {
 	}
 	u.applyNothing(t, "cp-1", "w-1")
 }
+
+// TestAddonLosesItsVolume replaces the machine with the volume of an add-on, which then starts with an empty one.
+func TestAddonLosesItsVolume(t *testing.T) {
+	skipUnlessAll(t)
+	u := newUser(t, lab.Spec{Name: "e2e-volume", Machines: lab.Standard(1, 1, 0, 1536)})
+	u.muster(t, "init")
+	u.muster(t, "addons", "enable", "local-path", "registry")
+	u.muster(t, "bundle", "build")
+	u.muster(t, "apply")
+	if err := errors.Join(u.lab.Erase(t.Context(), "w-1"), u.lab.Start(t.Context(), "w-1")); err != nil {
+		t.Fatal(err)
+	}
+	u.refused(t, "claim kube-system/registry on w-1", "replace", "w-1")
+	t.Log(u.muster(t, "replace", "w-1", "--delete-local-data"))
+	t.Log(u.muster(t, "apply"))
+	u.muster(t, "images", "list")
+}
