@@ -43,7 +43,7 @@ func TestChoices(t *testing.T) {
 	} {
 		u.edit(t, line+"hosts:\n", c.line+"hosts:\n")
 		ok := t.Run(c.name, func(t *testing.T) {
-			u.changeUnderLoad(t, c.link == link)
+			u.changeUnderLoad(t, link, c.link)
 			u.services(t)
 			u.routesReturn(t, c.link)
 			if left := u.on(t, "w-1", "nft list tables"); !strings.Contains(c.line, "kube-proxy") && strings.Contains(left, "kube-proxy") {
@@ -64,8 +64,9 @@ func TestChoices(t *testing.T) {
 }
 
 // changeUnderLoad applies the inventory, while one client makes new connections and another one keeps its own.
-// The kernel ends a masqueraded connection whose link changes (net/netfilter/nf_nat_core.c, nf_nat_oif_changed).
-func (u *user) changeUnderLoad(t *testing.T, sameLink bool) {
+// The kernel ends a masqueraded connection whose link changes (net/netfilter/nf_nat_core.c, nf_nat_oif_changed),
+// and a host refuses packets that it would have to send without WireGuard's tunnel.
+func (u *user) changeUnderLoad(t *testing.T, formerLink, link string) {
 	const address = "10.77.0.21:30080"
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -88,11 +89,14 @@ func (u *user) changeUnderLoad(t *testing.T, sameLink bool) {
 		t.Error("nothing has changed")
 	}
 	for what, o := range map[string]outage.Outage{"new connections": <-visited, "one connection": <-kept} {
-		if t.Logf("%s: %s", what, o); len(o.Failed) > 0 {
-			t.Fail()
+		t.Logf("%s: %s", what, o)
+		for _, failure := range o.Failed {
+			if link != "flannel-wg" || !strings.Contains(failure, "no route to host") {
+				t.Fail()
+			}
 		}
 	}
-	if n := connections.Load(); n != 1 && sameLink {
+	if n := connections.Load(); n != 1 && link == formerLink {
 		t.Errorf("the client has lost its connection %d times", n-1)
 	}
 	client.CloseIdleConnections()
