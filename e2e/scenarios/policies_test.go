@@ -56,6 +56,8 @@ func TestNetworkPolicies(t *testing.T) {
 				t.Fatal(err)
 			}
 			u.runsAgain(t, 3*time.Minute)
+			u.kubectl(t, "delete", "pods", "server", "near", "-n", "guarded") // which the shutdown has ended
+			u.kubectl(t, "apply", "-f", "testdata/policies.yaml")
 			u.open(t, "friend", "near far")
 			if left := u.on(t, "w-1", "nft list tables"); strings.Contains(left, "muster-hold") {
 				t.Errorf("connections are held: %s", left)
