@@ -16,8 +16,11 @@ import (
 	"github.com/muster-project/muster/diagnose/objects"
 )
 
-// kinds are those of Kubernetes whose objects often have finalizers, besides pods and volumes.
-var kinds = []struct{ kind, api, resource string }{
+// builtin is a kind of objects that Kubernetes has itself.
+type builtin struct{ name, api, resource string }
+
+// kinds are those whose objects often have finalizers, besides pods and volumes.
+var kinds = []builtin{
 	{"service", "/api/v1", "services"},
 	{"deployment", "/apis/apps/v1", "deployments"},
 	{"replicaset", "/apis/apps/v1", "replicasets"},
@@ -27,14 +30,29 @@ var kinds = []struct{ kind, api, resource string }{
 	{"ingress", "/apis/networking.k8s.io/v1", "ingresses"},
 }
 
-func (v *view) ordinary(ctx context.Context) error {
+// rareKinds are read only in namespaces that are stuck: some have many and large objects.
+var rareKinds = []builtin{
+	{"configmap", "/api/v1", "configmaps"},
+	{"secret", "/api/v1", "secrets"},
+	{"serviceaccount", "/api/v1", "serviceaccounts"},
+	{"cronjob", "/apis/batch/v1", "cronjobs"},
+	{"networkpolicy", "/apis/networking.k8s.io/v1", "networkpolicies"},
+	{"poddisruptionbudget", "/apis/policy/v1", "poddisruptionbudgets"},
+	{"role", "/apis/rbac.authorization.k8s.io/v1", "roles"},
+	{"rolebinding", "/apis/rbac.authorization.k8s.io/v1", "rolebindings"},
+}
+
+func (v *view) ordinary(ctx context.Context) error { return v.notDeleted(ctx, v.namespace, kinds) }
+
+// notDeleted finds the objects of some kinds that are not deleted, in a namespace or in all.
+func (v *view) notDeleted(ctx context.Context, namespace string, of []builtin) error {
 	var errs []error
-	for _, k := range kinds {
-		all, err := list[plain](ctx, v, k.api, k.resource, nil)
+	for _, k := range of {
+		all, err := objects.List[plain](ctx, v, objects.Path(k.api, namespace, k.resource), nil)
 		errs = append(errs, err)
 		for _, o := range all {
 			if v.late(o.Metadata) {
-				v.finalizers(object(k.kind, o.Metadata), o.Metadata)
+				v.finalizers(object(k.name, o.Metadata), o.Metadata)
 			}
 		}
 	}
@@ -121,6 +139,7 @@ func (v *view) namespaces(ctx context.Context) error {
 	all, err := objects.List[namespace](ctx, v, "/api/v1/namespaces", query)
 	for _, n := range all {
 		if v.late(n.Metadata) {
+			err = errors.Join(err, v.notDeleted(ctx, n.Metadata.Name, rareKinds))
 			v.found(object("namespace", n.Metadata), v.keeps(n), nil)
 		}
 	}

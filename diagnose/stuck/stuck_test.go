@@ -219,3 +219,14 @@ func TestOneNamespace(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+// The finding about a namespace refers to those about its objects.
+func TestConfigMapKeepsItsNamespace(t *testing.T) {
+	r, err := stuck.Diagnose(t.Context(), api{
+		"/api/v1/namespaces":                 {left("shop", `kubernetes|"spec": {}`)},
+		"/api/v1/namespaces/shop/configmaps": {left("shop/held", `example.org/cleanup|"spec": {}`)},
+	}, "", now)
+	if err != nil || len(r.Findings) != 2 || r.Findings[0].Fault != "finalizer-left" || r.Findings[0].Objects[0].String() != "configmap shop/held" {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
