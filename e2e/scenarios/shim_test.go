@@ -34,8 +34,9 @@ func (u *user) shims(t *testing.T) {
 		t.Errorf("hungry ended with %s, want %s", got, want)
 	}
 	u.resize(t)
+	busy := u.kubectl(t, "get", "pod", "steady", "-o", "jsonpath={.spec.nodeName}") // other hosts may have no pod
 	for _, h := range u.shimStatus(t) {
-		if h.Shim.Mode != "node" || h.Shim.Containers == 0 {
+		if h.Shim.Mode != "node" || h.Name == busy && h.Shim.Containers == 0 {
 			t.Errorf("%s: %+v", h.Name, h.Shim)
 		}
 	}
