@@ -3,8 +3,6 @@
 package inventory
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net/url"
 	"os"
@@ -13,6 +11,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/pemcerts"
 )
 
 // OIDC is an OpenID Connect provider, through which people log in. Without one Issuer
@@ -94,18 +94,10 @@ func inDir(dir, name string) string {
 // certificates returns what is wrong with a file of CAs.
 func certificates(text []byte) (problem, hint string) {
 	const want = "write the path of a file that begins with -----BEGIN CERTIFICATE-----"
-	found := false
-	for {
-		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
-			break
-		}
-		if _, err := x509.ParseCertificate(block.Bytes); block.Type != "CERTIFICATE" || err != nil {
-			return "has a part that is not a certificate", want
-		}
-		found = true
-	}
-	if !found {
+	switch n, ok := pemcerts.Count(text); {
+	case !ok:
+		return "has a part that is not a certificate", want
+	case n == 0:
 		return "has no certificate", want
 	}
 	return "", ""

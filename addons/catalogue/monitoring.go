@@ -3,11 +3,11 @@
 package catalogue
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"net"
 	"net/mail"
 	"net/url"
+
+	"github.com/muster-project/muster/internal/pemcerts"
 )
 
 // Monitoring is the add-on that connects to a port of each node.
@@ -50,14 +50,11 @@ func server(value string) (problem, hint string) {
 // certificates accepts PEM with certificates and nothing else.
 func certificates(value string) (problem, hint string) {
 	const want = "write `ca: |`, and below it the lines from -----BEGIN CERTIFICATE----- to -----END CERTIFICATE-----"
-	block, rest := pem.Decode([]byte(value))
-	if block == nil {
+	switch n, ok := pemcerts.Count([]byte(value)); {
+	case !ok:
+		return "has a part that is not a certificate", want
+	case n == 0:
 		return "is not a certificate", want
-	}
-	for ; block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); block.Type != "CERTIFICATE" || err != nil {
-			return "has a part that is not a certificate", want
-		}
 	}
 	return "", ""
 }
