@@ -30,7 +30,7 @@ linters:
             - pkg: golang.org/x/crypto/ssh
               desc: host keys are checked in one place, remote/ssh
         netlink:
-          files: ["$all", "!**/proxier/kernel/*.go", "!**/proxier/takeover/*.go", "!**/proxier/neighbours/*.go", "!**/agent/*.go", "!**/agent/reconciler/*.go", "!**/lab/*.go", "!**/vip/*.go", "!**/underlay/*.go", "!**/internal/netdump/*.go", "!**/internal/netnstest/*.go", "!**/e2e/bench/*/*.go"]
+          files: ["$all", "!**/proxier/kernel/*.go", "!**/proxier/takeover/*.go", "!**/proxier/neighbours/*.go", "!**/agent/*.go", "!**/agent/reconciler/*.go", "!**/lab/*.go", "!**/vip/*.go", "!**/underlay/*.go", "!**/internal/netdump/*.go", "!**/internal/netnstest/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go"]
           deny:
             - pkg: github.com/vishvananda/netlink
               desc: the proxier talks to the kernel in proxier/kernel, takeover and neighbours only; the agent reads it for its snapshot, its reconciler repairs the pod network, and underlay adds pods to the network of the machines
@@ -39,7 +39,7 @@ linters:
             - pkg: github.com/mdlayher/netlink
               desc: the proxier talks to the kernel in proxier/kernel and takeover only, the agent in its reconciler
         client-go:
-          files: ["$all", "!$test", "!**/cmd/muster-proxier/*.go", "!**/e2e/bench/*/*.go", "!**/e2e/outage/*.go"]
+          files: ["$all", "!$test", "!**/cmd/muster-proxier/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/outage/*.go"]
           deny:
             - pkg: k8s.io/client-go
               desc: it makes programs slow to start; host.API asks the API server

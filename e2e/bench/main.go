@@ -71,11 +71,5 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err := out.Write(section); err != nil {
-		return err
-	}
-	if o.out == "" {
-		return nil
-	}
-	return document.Section{Name: "install", By: "e2e/bench"}.Replace(o.out, section)
+	return document.Section{Name: "install", By: "e2e/bench"}.Publish(out, o.out, section)
 }

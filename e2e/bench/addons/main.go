@@ -47,10 +47,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	section := render(where, o, results)
-	if _, err := out.Write(section); err != nil || o.out == "" {
-		return err
-	}
-	return document.Section{Name: "addons", By: "e2e/bench/addons"}.Replace(o.out, section)
+	return document.Section{Name: "addons", By: "e2e/bench/addons"}.Publish(out, o.out, section)
 }
 
 // result is what was measured of one add-on.

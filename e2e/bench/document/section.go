@@ -5,6 +5,7 @@ package document
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -20,6 +21,14 @@ type Section struct {
 // marks are the lines around the section.
 func (s Section) marks() (begin, end string) {
 	return fmt.Sprintf("<!-- %s: written by %s -->\n", s.Name, s.By), fmt.Sprintf("<!-- %s: end -->\n", s.Name)
+}
+
+// Publish writes text to out and, unless path is empty, into that file as Replace does.
+func (s Section) Publish(out io.Writer, path string, text []byte) error {
+	if _, err := out.Write(text); err != nil || path == "" {
+		return err
+	}
+	return s.Replace(path, text)
 }
 
 // Replace puts text into a file, in place of the section's earlier text or at

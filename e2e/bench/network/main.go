@@ -61,10 +61,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		all = append(all, results...)
 	}
 	section := render(where, o, all)
-	if _, err := out.Write(section); err != nil || o.out == "" {
-		return err
-	}
-	return document.Section{Name: "network", By: "e2e/bench/network"}.Replace(o.out, section)
+	return document.Section{Name: "network", By: "e2e/bench/network"}.Publish(out, o.out, section)
 }
 
 // result is what all rounds have measured in one network.

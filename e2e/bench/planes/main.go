@@ -50,10 +50,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	section := render(where, r)
-	if _, err := out.Write(section); err != nil || o.out == "" {
-		return err
-	}
-	return document.Section{Name: "planes", By: "e2e/bench/planes"}.Replace(o.out, section)
+	return document.Section{Name: "planes", By: "e2e/bench/planes"}.Publish(out, o.out, section)
 }
 
 // results are the times that were measured.

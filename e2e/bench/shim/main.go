@@ -70,11 +70,5 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	section := render(where, o, results)
-	if _, err := out.Write(section); err != nil {
-		return err
-	}
-	if o.out == "" {
-		return nil
-	}
-	return document.Section{Name: "shim", By: "e2e/bench/shim"}.Replace(o.out, section)
+	return document.Section{Name: "shim", By: "e2e/bench/shim"}.Publish(out, o.out, section)
 }
