@@ -6,14 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/screen"
@@ -176,7 +173,11 @@ func newVersionCommand(s streams) *cobra.Command {
 // printError shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func printError(s streams, err error) {
-	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columns(s.raw().err))) }
+	columns := 0
+	if w, ok := s.err.(*screen.Writer); ok {
+		columns = w.Columns()
+	}
+	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columns)) }
 	for _, e := range flatten(err) {
 		say(fmt.Sprint("muster: ", e))
 		var failed *plan.Error
@@ -189,16 +190,6 @@ func printError(s streams, err error) {
 			}
 		}
 	}
-}
-
-// columns returns the width of a terminal, or 0 if out is none.
-func columns(out io.Writer) int {
-	if f, ok := out.(*os.File); ok {
-		if n, _, err := term.GetSize(int(f.Fd())); err == nil {
-			return n
-		}
-	}
-	return 0
 }
 
 // foldWords breaks the lines of a text between words, and indents what follows a break. Unlike fold it

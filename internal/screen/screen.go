@@ -40,6 +40,15 @@ func New(out io.Writer) *Writer {
 // Raw returns the output of w, for a program that needs the terminal itself.
 func (w *Writer) Raw() io.Writer { return w.out }
 
+// Columns returns the width of the terminal, or 0 if the output is none.
+func (w *Writer) Columns() int {
+	if w.terminal == nil {
+		return 0
+	}
+	width, _ := w.terminal.size()
+	return width
+}
+
 // CanView reports whether the output is a terminal that can update lines in
 // place.
 func (w *Writer) CanView() bool {
