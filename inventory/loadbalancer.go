@@ -227,7 +227,7 @@ func checkFree(r *reader, f file, p rangeText, others []rangeText, used []addres
 	}
 	for whose, networks := range map[string][]netip.Prefix{"pods": f.inv.Network.Pods, "services": f.inv.Network.Services} {
 		for _, cidr := range networks {
-			if p.overlaps(AddressRange{cidr.Masked().Addr(), lastAddress(cidr)}) {
+			if p.overlaps(RangeOf(cidr)) {
 				r.fault(p.path, hint, "%s overlaps the %s' %s", p.text, whose, cidr)
 			}
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
-// longestTest is the age from which the address of a test pod was left by a control plane that has
-// lost its power, and not by a test that still runs.
-const longestTest = time.Hour
+// LongestTest is the age from which an object of a test was left by a control plane that has lost its
+// power, and not by a test that still runs.
+const LongestTest = time.Hour
 
 // Reservations are addresses for test pods, which are not in the API, so that [Allocator] neither
 // assigns nor releases them.
@@ -37,7 +37,7 @@ func (r *Reservations) Reserve(ctx context.Context, ranges []inventory.AddressRa
 	}
 	taken := map[netip.Addr]bool{}
 	for _, one := range all {
-		if one.Metadata.Labels.Manager != tests || now.Sub(one.Metadata.Created) <= longestTest {
+		if one.Metadata.Labels.Manager != tests || now.Sub(one.Metadata.Created) <= LongestTest {
 			taken[one.addr()] = true
 		} else if err := r.release(ctx, one); err != nil {
 			return err

@@ -39,7 +39,7 @@ func TestReservations(t *testing.T) {
 	if err := next.Reserve(t.Context(), a.Network.Addresses, []string{"d"}, created.Add(time.Minute)); err == nil {
 		t.Error("took an address of a test that may still run")
 	}
-	if err := next.Reserve(t.Context(), a.Network.Addresses, []string{"d"}, created.Add(2*longestTest)); err != nil || len(s.given()) != 2 || s.given()["1"] == "" {
+	if err := next.Reserve(t.Context(), a.Network.Addresses, []string{"d"}, created.Add(2*LongestTest)); err != nil || len(s.given()) != 2 || s.given()["1"] == "" {
 		t.Errorf("later: %v, %v", s.given(), err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/underlay"
 )
 
 const (
@@ -21,9 +22,6 @@ const (
 	slicesPath   = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"
 	// testLabel is that of all objects for tests.
 	testLabel = "muster/test"
-	// longestTest is the age from which a test Service was left by a control plane that has lost
-	// its power, and not by a test that still runs.
-	longestTest = time.Hour
 )
 
 // Service is a Service in the API whose endpoints are test pods.
@@ -179,7 +177,7 @@ func (s *Service) sweep(ctx context.Context) error {
 	}
 	var errs []error
 	for _, old := range list.Items {
-		if s.host.Now().Sub(old.Metadata.CreationTimestamp) > longestTest {
+		if s.host.Now().Sub(old.Metadata.CreationTimestamp) > underlay.LongestTest {
 			errs = append(errs, s.remove(ctx, servicesPath+"/"+old.Metadata.Name))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/host"
 )
 
@@ -258,11 +259,11 @@ func (a AddonsOff) Do(ctx context.Context, h *host.Host) error {
 // canDelete returns an error if the files of an add-on's volume would stay after its claim is
 // deleted.
 func (a AddonsOff) canDelete(ctx context.Context, h *host.Host, addon string) error {
-	if slices.Contains(a.On, localPath) {
+	if slices.Contains(a.On, catalogue.LocalPath) {
 		return nil
 	}
 	c, err := getClaim(ctx, h, a.As, addonClaims+"/"+addon)
-	if err != nil || c == nil || c.Spec.StorageClassName != localPath || c.Spec.VolumeName == "" {
+	if err != nil || c == nil || c.Spec.StorageClassName != catalogue.LocalPath || c.Spec.VolumeName == "" {
 		return err
 	}
 	return fmt.Errorf("the data of add-on %s is in a volume of local-path, which deletes no files while it is switched off: "+

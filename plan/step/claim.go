@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/host"
 )
 
@@ -112,7 +113,7 @@ func (a AddonClaim) lacksClass(have *claim) bool {
 // local-path is a directory without a limit, and nothing would complete the expansion of its claim.
 func (a AddonClaim) growth(have *claim) int {
 	want, err := resource.ParseQuantity(a.Size)
-	if err != nil || have.Spec.StorageClassName == localPath {
+	if err != nil || have.Spec.StorageClassName == catalogue.LocalPath {
 		return 0
 	}
 	return want.Cmp(have.Spec.Resources.Requests.Storage)
@@ -149,7 +150,7 @@ func (a AddonClaim) conflict(have *claim) string {
 	case a.YAML == "" && (deleted || !have.Metadata.hasMuster()):
 	case a.YAML == "":
 		return fmt.Sprintf("the add-on would no longer use its data in the claim kube-system/%s: write `storageClass: %s` into its options, or %s",
-			a.Addon, cmp.Or(class, localPath), a.startOver())
+			a.Addon, cmp.Or(class, catalogue.LocalPath), a.startOver())
 	case deleted:
 		return fmt.Sprintf("the claim kube-system/%s is being deleted, and waits for its pod to end: %s", a.Addon, a.startOver())
 	case a.lacksClass(have):
@@ -200,7 +201,7 @@ func (a AddonClaim) noClass(ctx context.Context, h *host.Host, class string) (st
 // noNode returns why the volume of a claim is lost, or "".
 func (a AddonClaim) noNode(ctx context.Context, h *host.Host, have *claim) (string, error) {
 	node := have.Metadata.Annotations["volume.kubernetes.io/selected-node"] // set by the scheduler
-	if have.Spec.StorageClassName != localPath || node == "" {
+	if have.Spec.StorageClassName != catalogue.LocalPath || node == "" {
 		return "", nil
 	}
 	_, err := getNode(ctx, h, a.As, node)

@@ -14,9 +14,6 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 )
 
-// localPath is the name of an add-on, and of its StorageClass.
-const localPath = "local-path"
-
 // volumeNode is the annotation of a volume of local-path with the name of its node
 // (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
 const volumeNode = "local.path.provisioner/selected-node"
