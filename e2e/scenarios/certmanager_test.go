@@ -15,7 +15,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -115,10 +114,7 @@ func (u *user) certificatesServed(t *testing.T) {
 func (u *user) challenged(t *testing.T) {
 	const name = "acme.default.svc.cluster.local" // pods resolve it by the Service in acme.yaml
 	u.on(t, "cp-1", "echo 10.77.0.21 "+name+" >>/etc/hosts")
-	issuer := filepath.Join(t.TempDir(), "issuer.yaml")
-	if err := os.WriteFile(issuer, fmt.Appendf(nil, acmeIssuer, base64.StdEncoding.EncodeToString(u.pebble(t))), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	issuer := u.fileWith(t, fmt.Sprintf(acmeIssuer, base64.StdEncoding.EncodeToString(u.pebble(t))))
 	u.kubectl(t, "apply", "-f", "testdata/acme.yaml", "-f", issuer)
 	if r := u.run(t, "kubectl", "", "wait", "--for=create", "secret/acme", "--timeout=10m"); r.code != 0 {
 		t.Fatalf("%s\n%s\n%s", r, u.kubectl(t, "describe", "clusterissuers,orders,challenges,pods"), u.on(t, "cp-1", "journalctl -u pebble -n 50"))

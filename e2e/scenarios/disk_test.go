@@ -7,7 +7,6 @@ package scenarios
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -29,10 +28,7 @@ func (u *user) disk(t *testing.T) {
 	}
 	device := u.on(t, "w-1", "truncate -s 64M /root/disk.img && losetup --find --show /root/disk.img")
 	defer u.on(t, "w-1", "losetup --detach "+device+" && rm /root/disk.img")
-	file := filepath.Join(t.TempDir(), "disk.yaml")
-	if err := os.WriteFile(file, []byte(strings.ReplaceAll(manifest, byID, device)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := u.fileWith(t, strings.ReplaceAll(manifest, byID, device))
 	u.kubectl(t, "apply", "-f", file, "-f", "testdata/disk.yaml")
 	eventually(t, 2*time.Minute, "the pod writes to the disk", func() error {
 		r := u.run(t, "kubectl", "", "exec", "disk", "--", "sh", "-c", "df /data && cat /data/written")

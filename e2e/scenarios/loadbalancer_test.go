@@ -63,9 +63,9 @@ func TestLoadBalancer(t *testing.T) {
 }
 
 // bothAnswer waits until the Service answers at its addresses of both families.
-func (u *user) bothAnswer(t *testing.T) {
+func (u *user) bothAnswer(t *testing.T, within time.Duration) {
 	t.Helper()
-	eventually(t, time.Minute, "both addresses answer", func() error {
+	eventually(t, within, "both addresses answer", func() error {
 		both := strings.Fields(u.kubectl(t, "get", "service", "balanced", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"))
 		if len(both) != 2 {
 			return fmt.Errorf("it has %v", both)
@@ -84,7 +84,7 @@ func (u *user) behindFirewalls(t *testing.T, _ string) {
 		u.on(t, machine, "nft -f - <<'END'\ntable inet firewall {\nchain input {\ntype filter hook input priority 0; policy drop\n"+input+
 			"}\nchain forward {\ntype filter hook forward priority 0; policy drop\n"+forward+"}\n}\nEND")
 	}
-	u.bothAnswer(t)
+	u.bothAnswer(t, time.Minute)
 	u.allConnect(t, 1430)
 	u.muster(t, "status")
 	for _, machine := range machines {
@@ -122,7 +122,7 @@ func (u *user) routerLearns(t *testing.T, _ string) {
 	u.edit(t, routed, direct)
 	u.muster(t, "apply")
 	u.kubectl(t, "patch", "service", "balanced", "-p", `{"spec": {"ipFamilyPolicy": "RequireDualStack"}}`)
-	u.bothAnswer(t)
+	u.bothAnswer(t, time.Minute)
 }
 
 // fromOutside sends a request through the lab's network, over a new connection.
@@ -202,11 +202,11 @@ func (u *user) addressMoves(t *testing.T, address string) {
 	defer stop()
 	counted := make(chan outage.Outage, 1)
 	go func() { counted <- u.load(ctx, address+":80", 20) }()
-	time.Sleep(2 * time.Second)
+	time.Sleep(2 * time.Second) // so that requests from before the cut are counted, too
 	if err := u.lab.Kill(t.Context(), from); err != nil {
 		t.Fatal(err)
 	}
-	u.bothAnswer(t)
+	u.bothAnswer(t, 20*time.Second)
 	if got := u.announcer(t); got != to {
 		t.Errorf("%s announces the address, want %s", got, to)
 	}

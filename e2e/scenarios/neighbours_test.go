@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,10 +30,7 @@ func TestNeighbours(t *testing.T) {
 	u.muster(t, "sample")
 	to := u.hello(t)[0].ip + ":8080"
 	image := u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
-	manifest := filepath.Join(u.dir, "ingress.json")
-	if err := os.WriteFile(manifest, []byte(fmt.Sprintf(ingress, image)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	manifest := u.fileWith(t, fmt.Sprintf(ingress, image))
 	u.kubectl(t, "apply", "-f", manifest)
 	u.kubectl(t, "wait", "--for=condition=Ready", "pod/ingress", "--timeout=8m")
 	clusterIP := u.kubectl(t, "get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -34,9 +35,10 @@ func (u *user) shims(t *testing.T) {
 		t.Errorf("hungry ended with %s, want %s", got, want)
 	}
 	u.resize(t)
-	busy := u.kubectl(t, "get", "pod", "steady", "-o", "jsonpath={.spec.nodeName}") // other hosts may have no pod
+	// The scheduler may have left a host without any pod.
+	busy := strings.Fields(u.kubectl(t, "get", "pods", "-A", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"))
 	for _, h := range u.shimStatus(t) {
-		if h.Shim.Mode != "node" || h.Name == busy && h.Shim.Containers == 0 {
+		if h.Shim.Mode != "node" || slices.Contains(busy, h.Name) && h.Shim.Containers == 0 {
 			t.Errorf("%s: %+v", h.Name, h.Shim)
 		}
 	}
