@@ -106,17 +106,29 @@ func skipUnlessAll(t *testing.T) {
 	}
 }
 
+// syscallTime is what the first test has measured. Near the limit a measurement for each test
+// could skip both TestCluster and TestBriefLife, and with them the main job.
+var syscallTime time.Duration
+
 // slow reports whether this computer is too slow for all scenarios. With
 // MUSTER_E2E_ALL=1 none is.
 func (u *user) slow(t *testing.T) bool {
+	t.Helper()
+	if syscallTime == 0 {
+		syscallTime = u.timeSyscalls(t)
+	}
+	t.Logf("40,000 system calls take %v", syscallTime)
+	return syscallTime > slowSyscalls && os.Getenv("MUSTER_E2E_ALL") == ""
+}
+
+func (u *user) timeSyscalls(t *testing.T) time.Duration {
 	t.Helper()
 	out := u.on(t, "cp-1", "a=$(date +%s%N); dd if=/dev/zero of=/dev/null bs=1 count=20000 2>/dev/null; echo $(($(date +%s%N) - a))")
 	took, err := strconv.ParseInt(out, 10, 64)
 	if err != nil {
 		t.Fatalf("time system calls: %v", err)
 	}
-	t.Logf("40,000 system calls take %v", time.Duration(took))
-	return time.Duration(took) > slowSyscalls && os.Getenv("MUSTER_E2E_ALL") == ""
+	return time.Duration(took)
 }
 
 // result is what a command came to.
