@@ -85,7 +85,7 @@ func missingRules(inv inventory.Inventory, host inventory.Host) string {
 	if inv.Network.CNI != inventory.CustomCNI || !host.IsNode() {
 		return ssh
 	}
-	return ssh + "# Add the ports that your pod network uses between nodes, such as UDP 8472 and\n# TCP 4240 (Cilium), or UDP 4789 and TCP 5473 (Calico).\n"
+	return ssh + "# " + strings.ReplaceAll(customPorts, "\n", "\n# ") + "\n"
 }
 
 // Nftables returns the rules of a host's own firewall, as nft reads them in its chains with the hooks

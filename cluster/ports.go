@@ -20,6 +20,8 @@ type Ports struct {
 	Schema string      `json:"schema"`
 	Rules  []PortRule  `json:"rules"`
 	Groups []HostGroup `json:"groups"`
+	// Missing says which rules have to be added, as muster does not know them.
+	Missing string `json:"missing,omitempty"`
 }
 
 // PortRule is a port that has to be open.
@@ -170,9 +172,15 @@ func sshPorts(h inventory.Host) []int {
 	return []int{usual, port}
 }
 
+// customPorts is what the rules lack with a pod network of the user's.
+const customPorts = "Add the ports that your pod network uses between nodes, such as UDP 8472 and\nTCP 4240 (Cilium), or UDP 4789 and TCP 5473 (Calico)."
+
 // PortsOf returns what firewalls have to let through in a cluster.
 func PortsOf(inv inventory.Inventory) Ports {
 	p := Ports{Schema: "muster/ports/v1"}
+	if inv.Network.CNI == inventory.CustomCNI {
+		p.Missing = customPorts
+	}
 	for _, o := range openings(inv) {
 		p.Rules = append(p.Rules, PortRule{o.from.name, o.to.name, o.network, o.ports, o.reason})
 		for _, g := range []group{o.from, o.to} {

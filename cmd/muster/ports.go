@@ -81,6 +81,9 @@ func printPorts(out io.Writer, p cluster.Ports) error {
 		}
 		groups.WriteString(wrap("", g.Name+": "+strings.Join(addresses, ", ")))
 	}
+	if p.Missing != "" {
+		groups.WriteString("\n" + p.Missing + "\n")
+	}
 	_, err := io.WriteString(out, groups.String())
 	return err
 }

@@ -42,3 +42,15 @@ hosts:
 		}
 	}
 }
+
+func TestPrintPortsOfCustomNetwork(t *testing.T) {
+	var inv inventory.Inventory
+	inv.Network.CNI = inventory.CustomCNI
+	var out bytes.Buffer
+	if err := printPorts(&out, cluster.PortsOf(inv)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(out.String(), "Add the ports that your pod network uses") {
+		t.Errorf("the list looks complete:\n%s", &out)
+	}
+}
