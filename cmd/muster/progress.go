@@ -174,6 +174,7 @@ func taskName(t plan.Task) string {
 func (r *progressLog) line(text string) {
 	r.mu.Lock()
 	r.last = time.Now()
-	r.mu.Unlock()                                                           // the screen asks for the view while it writes
-	fmt.Fprintf(r.out, "%6.1fs  %s\n", time.Since(r.begun).Seconds(), text) //nolint:errcheck // progress that is not read is no fault
+	r.mu.Unlock() // the screen asks for the view while it writes
+	text = fmt.Sprintf("%6.1fs  %s", time.Since(r.begun).Seconds(), text)
+	fmt.Fprintln(r.out, foldWords(text, columnsOf(r.out))) //nolint:errcheck // progress that is not read is no fault
 }

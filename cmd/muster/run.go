@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -173,11 +174,7 @@ func newVersionCommand(s streams) *cobra.Command {
 // printError shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func printError(s streams, err error) {
-	columns := 0
-	if w, ok := s.err.(*screen.Writer); ok {
-		columns = w.Columns()
-	}
-	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columns)) }
+	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columnsOf(s.err))) }
 	for _, e := range flatten(err) {
 		say(fmt.Sprint("muster: ", e))
 		var failed *plan.Error
@@ -190,6 +187,14 @@ func printError(s streams, err error) {
 			}
 		}
 	}
+}
+
+// columnsOf returns the width of a terminal, or 0 for other output.
+func columnsOf(out io.Writer) int {
+	if w, ok := out.(*screen.Writer); ok {
+		return w.Columns()
+	}
+	return 0
 }
 
 // foldWords breaks the lines of a text between words, and indents what follows a break. Unlike fold it

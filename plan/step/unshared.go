@@ -23,7 +23,7 @@ type Unshared struct {
 	Option string // of the inventory, which has the path
 }
 
-func (u Unshared) String() string { return fmt.Sprintf("no other program uses %s", u.Path) }
+func (u Unshared) String() string { return fmt.Sprintf("check that %s is unused", u.Path) }
 
 // Touches returns nil: the step changes nothing on the host.
 func (u Unshared) Touches() []Touch { return nil }
