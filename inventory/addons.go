@@ -188,6 +188,8 @@ func normalAddons(all []Addon) map[string]map[string]any {
 			case len(values) == 0:
 			case o.List:
 				normal[a.Name][o.Name] = slices.Clone(values)
+			case o.Boolean:
+				normal[a.Name][o.Name] = values[0] == "true"
 			default:
 				normal[a.Name][o.Name] = values[0]
 			}

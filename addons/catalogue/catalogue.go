@@ -8,6 +8,7 @@ package catalogue
 import (
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -80,6 +81,7 @@ const (
 type Option struct {
 	Name    string
 	List    bool     // it may have several values
+	Boolean bool     // its value is "true" or "false"
 	Default []string // one value, unless List is set; none if it has no value unless one is given
 	Needs   []string // options without which this one has no effect
 	// Check returns what is wrong with a value, and what to write instead. Without a problem the
@@ -96,8 +98,8 @@ func All() []Addon {
 			Images: []Image{{"traefik", Nodes}},
 			Options: []Option{
 				{Name: NodeSelector, List: true, Check: label},
-				{Name: "httpsOnly", Default: []string{"false"}, Check: boolean},
-				{Name: "default", Default: []string{"true"}, Check: boolean},
+				booleanOption("httpsOnly", false),
+				booleanOption("default", true),
 			},
 		},
 		{
@@ -105,7 +107,7 @@ func All() []Addon {
 			Images: []Image{{"local-path-provisioner", Nodes}}, Directories: "directories",
 			Options: []Option{
 				{Name: "directories", List: true, Default: []string{"/var/lib/muster-volumes"}, Check: directory},
-				{Name: "default", Default: []string{"true"}, Check: boolean},
+				booleanOption("default", true),
 			},
 		},
 		{
@@ -137,7 +139,7 @@ func All() []Addon {
 			Options: []Option{
 				{Name: "size", Default: []string{"20Gi"}, Check: size},
 				{Name: "storageClass", Check: storageClass},
-				{Name: "mirror", Default: []string{"true"}, Check: boolean},
+				booleanOption("mirror", true),
 			},
 		},
 	}
@@ -149,6 +151,10 @@ func directory(value string) (problem, hint string) {
 		return "is not the path of a directory for data", "write it as /data/volumes"
 	}
 	return "", ""
+}
+
+func booleanOption(name string, byDefault bool) Option {
+	return Option{Name: name, Boolean: true, Default: []string{strconv.FormatBool(byDefault)}, Check: boolean}
 }
 
 func boolean(value string) (problem, hint string) {

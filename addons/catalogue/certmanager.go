@@ -8,7 +8,7 @@ func certManager() Addon {
 	return Addon{
 		Name: "cert-manager", About: "certificates in Secrets, issued and renewed by Let's Encrypt or a CA of your own",
 		Images: []Image{{"cert-manager", ControlPlanes}, {"cert-manager-solver", Nodes}}, Kinds: "cert-manager-kinds",
-		Options: []Option{{Name: "gatewayAPI", Default: []string{"false"}, Check: boolean}},
+		Options: []Option{booleanOption("gatewayAPI", false)},
 		Probe: Probe{
 			Collection: "/apis/cert-manager.io/v1/namespaces/cert-manager/issuers", Name: "muster-probe",
 			YAML: "apiVersion: cert-manager.io/v1\nkind: Issuer\nmetadata: {name: muster-probe}\nspec: {selfSigned: {}}\n",
