@@ -25,6 +25,10 @@ const (
 	Logs      = "logs"
 )
 
+// VolumeNode is the annotation of a volume of local-path with the name of its node
+// (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
+const VolumeNode = "local.path.provisioner/selected-node"
+
 // Addon is an add-on.
 type Addon struct {
 	Name  string // in the inventory

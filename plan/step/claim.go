@@ -31,6 +31,14 @@ type claim struct {
 	}
 }
 
+// node returns the node with the claim's volume of local-path; empty if it has none.
+func (c claim) node() string {
+	if c.Spec.StorageClassName != catalogue.LocalPath {
+		return ""
+	}
+	return c.Metadata.Annotations["volume.kubernetes.io/selected-node"] // set by the scheduler
+}
+
 // getClaim returns the claim with a path, or nil if it does not exist.
 func getClaim(ctx context.Context, h *host.Host, as host.Credentials, path string) (*claim, error) {
 	var c claim
@@ -200,8 +208,8 @@ func (a AddonClaim) noClass(ctx context.Context, h *host.Host, class string) (st
 
 // noNode returns why the volume of a claim is lost, or "".
 func (a AddonClaim) noNode(ctx context.Context, h *host.Host, have *claim) (string, error) {
-	node := have.Metadata.Annotations["volume.kubernetes.io/selected-node"] // set by the scheduler
-	if have.Spec.StorageClassName != catalogue.LocalPath || node == "" {
+	node := have.node()
+	if node == "" {
 		return "", nil
 	}
 	_, err := getNode(ctx, h, a.As, node)

@@ -116,46 +116,6 @@ func (n NodeReady) Done(ctx context.Context, h *host.Host) (bool, error) {
 	return node.Status.Conditions.isTrue(n.Condition)
 }
 
-// Rollout waits until a Deployment or a DaemonSet has at least Min available pods.
-type Rollout struct {
-	As              host.Credentials
-	Namespace, Name string
-	DaemonSet       bool `json:",omitempty"`
-	Min             int
-	Timeout         time.Duration
-}
-
-func (r Rollout) String() string {
-	return fmt.Sprintf("%s %s/%s has %d available", r.kind(), r.Namespace, r.Name, r.Min)
-}
-
-func (r Rollout) kind() string {
-	if r.DaemonSet {
-		return "daemonset"
-	}
-	return "deployment"
-}
-
-func (r Rollout) Touches() []Touch      { return nil }
-func (r Rollout) Within() time.Duration { return r.Timeout }
-
-// Do is never called.
-func (r Rollout) Do(context.Context, *host.Host) error { return never(r) }
-
-// Done reads the object once.
-func (r Rollout) Done(ctx context.Context, h *host.Host) (bool, error) {
-	var d struct {
-		Status struct{ AvailableReplicas, NumberAvailable int } // the second is that of a DaemonSet
-	}
-	if err := getObject(ctx, h, r.As, fmt.Sprintf("/apis/apps/v1/namespaces/%s/%ss/%s", r.Namespace, r.kind(), r.Name), &d); err != nil {
-		return false, err
-	}
-	if available := d.Status.AvailableReplicas + d.Status.NumberAvailable; available < r.Min {
-		return false, fmt.Errorf("%d of %d available", available, r.Min)
-	}
-	return true, nil
-}
-
 // Resolves waits until a DNS server resolves a name.
 type Resolves struct {
 	As      host.Credentials // to read the state of the server's pods if it does not answer

@@ -168,6 +168,10 @@ func (r drainer) round(ctx context.Context) (waitsFor string, err error) {
 	if why := r.unnoticed(ctx); why != "" {
 		return why, nil
 	}
+	left, why := r.withoutRegistry(ctx, left)
+	if why != "" {
+		return why, nil
+	}
 	r.evict(ctx, r.spare(ctx, r.turn(left)))
 	return r.obstacle(left)
 }

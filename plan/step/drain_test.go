@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -109,6 +110,29 @@ func TestDrainKeepsOneServing(t *testing.T) {
 	bubble(t, func(t *testing.T, w world) { // the other one never starts
 		addPod(w, "shop/cart-1", ready)
 		addPod(w, "shop/cart-2", broken, "spec.nodeName: w-2")
+		if _, took, err := drained(t, w, drain); err != nil || took < successor || took > successor+time.Minute {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+// The successors of the other pods may have no other source for their images.
+func TestDrainEvictsTheRegistryLast(t *testing.T) {
+	addRegistry := func(w world) {
+		addPod(w, "kube-system/registry-1", "status.conditions: [{type: Ready, status: 'True'}]",
+			"metadata.ownerReferences: [{kind: Deployment, name: registry, controller: true}]")
+	}
+	bubble(t, func(t *testing.T, w world) {
+		addRegistry(w)
+		addPod(w, "shop/cart")
+		reported, took, err := drained(t, w, drain)
+		if want := "the registry serves until shop/cart has started"; err != nil || took > successor || !slices.Contains(reported, want) {
+			t.Errorf("after %v: %v; want %q in %q", took, err, want, reported)
+		}
+	})
+	bubble(t, func(t *testing.T, w world) { // some pod never starts
+		addRegistry(w)
+		addPod(w, "shop/cart", "spec.nodeName: w-2", "status.phase: Pending")
 		if _, took, err := drained(t, w, drain); err != nil || took < successor || took > successor+time.Minute {
 			t.Errorf("after %v: %v", took, err)
 		}

@@ -10,13 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/poll"
 )
-
-// volumeNode is the annotation of a volume of local-path with the name of its node
-// (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
-const volumeNode = "local.path.provisioner/selected-node"
 
 // volume is a PersistentVolume.
 type volume struct {
@@ -77,7 +74,7 @@ func (n NoLocalVolumes) withData(ctx context.Context, h *host.Host) ([]string, e
 	}
 	var found []string
 	for _, v := range all {
-		node := v.Metadata.Annotations[volumeNode]
+		node := v.Metadata.Annotations[catalogue.VolumeNode]
 		if !slices.Contains(n.Nodes, node) {
 			continue
 		}
@@ -140,7 +137,7 @@ func (n NoAddonClaims) claims(ctx context.Context, h *host.Host) ([]string, erro
 	var names []string
 	for _, v := range all {
 		ref := v.Spec.ClaimRef
-		if v.Metadata.Annotations[volumeNode] != n.Node || ref.Namespace != "kube-system" {
+		if v.Metadata.Annotations[catalogue.VolumeNode] != n.Node || ref.Namespace != "kube-system" {
 			continue
 		}
 		c, err := getClaim(ctx, h, n.As, addonClaims+"/"+ref.Name)

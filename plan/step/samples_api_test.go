@@ -97,7 +97,9 @@ func apiSamples() []sample {
 				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":3}}`)
 				return step.Rollout{As: admin, Namespace: "metallb-system", Name: "speaker", DaemonSet: true, Min: 1, Timeout: time.Minute}
 			},
-			fulfil:  func(w world) { w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":3,"numberAvailable":1}}`) },
+			fulfil: func(w world) {
+				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":1,"updatedNumberScheduled":1,"numberAvailable":1}}`)
+			},
 			silence: func(w world) { w.API.Put(daemonSetPath, `{"status":`) },
 		},
 		{

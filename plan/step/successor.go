@@ -6,8 +6,10 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/plan/step/eviction"
 )
@@ -69,6 +71,28 @@ func (r drainer) waitedFor(workload string) bool {
 		r.waiting[workload] = time.Now()
 	}
 	return waits && time.Since(since) > successorTimeout
+}
+
+// registry is the workload of the add-on. It has one pod, which may be bound to its node by a volume.
+const registry = "Deployment kube-system/" + catalogue.Registry
+
+// withoutRegistry returns the pods without that of the add-on registry, as long as the successors of
+// others may need its images. If no other is left, it returns the reason to wait.
+func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []eviction.Pod, waitsFor string) {
+	others := slices.DeleteFunc(slices.Clone(left), func(p eviction.Pod) bool { return p.Workload() == registry && p.Ready() })
+	if len(others) > 0 {
+		return others, ""
+	}
+	var list struct{ Items []eviction.Pod }
+	err := getObject(ctx, r.host, r.As, "/api/v1/pods?fieldSelector="+url.QueryEscape("status.phase=Pending"), &list)
+	starts := slices.IndexFunc(list.Items, func(p eviction.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
+	switch {
+	case err == nil && starts < 0, r.waitedFor(registry):
+		return left, ""
+	case err != nil:
+		return nil, fmt.Sprintf("the pods that may need the registry cannot be listed: %v", err)
+	}
+	return nil, fmt.Sprintf("the registry serves until %s has started", list.Items[starts])
 }
 
 func (r drainer) namespace(ctx context.Context, name string) ([]eviction.Pod, error) {

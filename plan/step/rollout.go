@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/muster-project/muster/host"
+)
+
+// Rollout waits until the pods of a Deployment or a DaemonSet are of its present template, and at
+// least Min of them are available. Unlike `kubectl rollout status` it does not wait for nodes
+// that are away.
+type Rollout struct {
+	As              host.Credentials
+	Namespace, Name string
+	DaemonSet       bool `json:",omitempty"`
+	// Claim is the path in the API of a claim that the pods need; empty: none.
+	Claim   string `json:",omitempty"`
+	Min     int
+	Timeout time.Duration
+}
+
+func (r Rollout) String() string {
+	return fmt.Sprintf("%s %s/%s has %d available", r.kind(), r.Namespace, r.Name, r.Min)
+}
+
+func (r Rollout) kind() string {
+	if r.DaemonSet {
+		return "daemonset"
+	}
+	return "deployment"
+}
+
+func (r Rollout) Touches() []Touch      { return nil }
+func (r Rollout) Within() time.Duration { return r.Timeout }
+
+// Do is never called.
+func (r Rollout) Do(context.Context, *host.Host) error { return never(r) }
+
+// workload is a Deployment or a DaemonSet. Each has one of the two groups of counts.
+type workload struct {
+	Metadata struct{ Generation int64 }
+	Status   struct {
+		ObservedGeneration                                              int64
+		Replicas, UpdatedReplicas, AvailableReplicas                    int
+		DesiredNumberScheduled, UpdatedNumberScheduled, NumberAvailable int
+	}
+}
+
+// Done reads the object once.
+func (r Rollout) Done(ctx context.Context, h *host.Host) (bool, error) {
+	var w workload
+	if err := getObject(ctx, h, r.As, fmt.Sprintf("/apis/apps/v1/namespaces/%s/%ss/%s", r.Namespace, r.kind(), r.Name), &w); err != nil {
+		return false, err
+	}
+	s := w.Status
+	if s.ObservedGeneration < w.Metadata.Generation {
+		return false, errors.New("kube-controller-manager has not seen its last change yet")
+	}
+	if available := s.AvailableReplicas + s.NumberAvailable; available < r.Min {
+		if away, err := r.volumeAway(ctx, h); away || err != nil {
+			return away, err
+		}
+		return false, fmt.Errorf("%d of %d available", available, r.Min)
+	}
+	all, updated := s.Replicas+s.DesiredNumberScheduled, s.UpdatedReplicas+s.UpdatedNumberScheduled
+	if updated >= all {
+		return true, nil
+	}
+	if stalls, err := r.stalls(ctx, h); stalls || err != nil {
+		return stalls, err
+	}
+	return false, fmt.Errorf("%d of %d pods are of the new version", updated, all)
+}
+
+// volumeAway reports whether the volume of the pods is on a node that is down or cordoned.
+func (r Rollout) volumeAway(ctx context.Context, h *host.Host) (bool, error) {
+	if r.Claim == "" {
+		return false, nil
+	}
+	c, err := getClaim(ctx, h, r.As, r.Claim)
+	if err != nil || c == nil || c.node() == "" {
+		return false, err
+	}
+	n, err := getNode(ctx, h, r.As, c.node())
+	return err == nil && (!n.ready() || n.Spec.Unschedulable), err
+}
+
+// stalls reports whether a node that is not Ready can hold up the rollout until it returns: in a
+// DaemonSet its pod counts against maxUnavailable (pkg/controller/daemon/update.go).
+func (r Rollout) stalls(ctx context.Context, h *host.Host) (bool, error) {
+	if !r.DaemonSet {
+		return false, nil
+	}
+	var list struct{ Items []node }
+	err := getObject(ctx, h, r.As, "/api/v1/nodes", &list)
+	return slices.ContainsFunc(list.Items, func(n node) bool { return !n.ready() }), err
+}
