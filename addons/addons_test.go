@@ -29,9 +29,11 @@ import (
 	"github.com/muster-project/muster/pki"
 )
 
+const checksum = "0123456789abcdef"
+
 func coreDNSInput() addons.CoreDNSInput {
 	return addons.CoreDNSInput{
-		Version: "1.15.0", Image: "muster.local/coredns:1.15.0",
+		Version: "1.15.0", Image: "muster.local/coredns:1.15.0", Checksum: checksum,
 		ClusterIPs: []netip.Addr{netip.MustParseAddr("10.96.0.10")}, Domain: "cluster.local",
 	}
 }
@@ -62,14 +64,17 @@ func all(t *testing.T) []addons.Addon {
 	return append(out, switched(t)...)
 }
 
-// switched has all add-ons of the catalogue, in a cluster with two control planes.
-func switched(t *testing.T) []addons.Addon {
+// switched has all add-ons of the catalogue but the named ones, in a cluster with two control planes.
+func switched(t *testing.T, without ...string) []addons.Addon {
 	t.Helper()
 	in := addons.Input{Inventory: inventory.Inventory{Hosts: []inventory.Host{
 		{Name: "cp-1", Roles: []inventory.Role{inventory.ControlPlane}}, {Name: "cp-2", Roles: []inventory.Role{inventory.ControlPlane}}, {Name: "w-1"},
-	}, LoadBalancer: pool}, Images: map[string]string{}, ServiceIPs: []netip.Addr{netip.MustParseAddr("10.96.0.11")}}
+	}, LoadBalancer: pool}, Images: map[string]string{}, Checksum: checksum, ServiceIPs: []netip.Addr{netip.MustParseAddr("10.96.0.11")}}
 	var out []addons.Addon
 	for _, known := range catalogue.All() {
+		if slices.Contains(without, known.Name) {
+			continue
+		}
 		one := inventory.Addon{Name: known.Name, Options: map[string][]string{}}
 		for _, o := range known.Options {
 			one.Options[o.Name] = o.Default
@@ -98,15 +103,11 @@ func TestAddonsAreConfined(t *testing.T) {
 	}
 	for _, a := range switched(t) {
 		for _, o := range a.Objects {
-			var pod corev1.PodSpec
-			switch into := typed(t, o).(type) {
-			case *appsv1.Deployment:
-				pod = decode(t, o, into).Spec.Template.Spec
-			case *appsv1.DaemonSet:
-				pod = decode(t, o, into).Spec.Template.Spec
-			default:
+			template, ok := podTemplate(t, o)
+			if !ok {
 				continue
 			}
+			pod := template.Spec
 			_, planes := pod.NodeSelector["node-role.kubernetes.io/control-plane"]
 			if pod.PriorityClassName == "" || pod.ServiceAccountName == "" && *pod.AutomountServiceAccountToken {
 				t.Errorf("%s: %s has no priority or no account of its own", a.Name, o.Name)
@@ -121,6 +122,43 @@ func TestAddonsAreConfined(t *testing.T) {
 				network := a.Name == "metallb" || a.Name == catalogue.NetworkPolicies
 				if s := c.SecurityContext; len(s.Capabilities.Add) > 0 && !network || *s.AllowPrivilegeEscalation || !*s.ReadOnlyRootFilesystem || s.Capabilities.Drop[0] != "ALL" {
 					t.Errorf("%s: %s: security context %+v", a.Name, c.Name, s)
+				}
+			}
+		}
+	}
+}
+
+func podTemplate(t *testing.T, o addons.Object) (corev1.PodTemplateSpec, bool) {
+	t.Helper()
+	switch into := typed(t, o).(type) {
+	case *appsv1.Deployment:
+		return decode(t, o, into).Spec.Template, true
+	case *appsv1.DaemonSet:
+		return decode(t, o, into).Spec.Template, true
+	}
+	return corev1.PodTemplateSpec{}, false
+}
+
+// A new image under the same name replaces the pods, and none of them keeps an upgrade from draining
+// its node.
+func TestPodsCanBeUpgraded(t *testing.T) {
+	dns, err := addons.CoreDNS(coreDNSInput())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range slices.Concat(switched(t), switched(t, catalogue.LocalPath), []addons.Addon{dns}) {
+		for _, o := range a.Objects {
+			template, ok := podTemplate(t, o)
+			if !ok {
+				continue
+			}
+			if template.Annotations["muster/images"] != checksum {
+				t.Errorf("%s: the pods of %s have the annotations %v", a.Name, o.Name, template.Annotations)
+			}
+			safe := strings.Split(template.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], ",")
+			for _, v := range template.Spec.Volumes {
+				if v.EmptyDir != nil && !slices.Contains(safe, v.Name) {
+					t.Errorf("%s: the volume %s of %s can keep its node from being drained", a.Name, v.Name, o.Name)
 				}
 			}
 		}

@@ -15,6 +15,8 @@ type CoreDNSInput struct {
 	Version string
 	// Image must be on the nodes, or be pullable.
 	Image string
+	// Checksum is that of the image; see Input.Checksum.
+	Checksum string
 	// ClusterIPs are the addresses of the Service kube-dns, one per family;
 	// kubelets hand the same ones to pods.
 	ClusterIPs []netip.Addr

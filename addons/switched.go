@@ -20,6 +20,9 @@ import (
 type Input struct {
 	Inventory inventory.Inventory
 	Images    map[string]string // references, by artifact
+	// Checksum changes with the content of the images, which can change under the same reference, as
+	// when Go has a fix. In the template of a pod it makes Kubernetes replace the pod.
+	Checksum string
 	// ServiceIPs are the fixed addresses of the add-on's Service, one for each IP family.
 	ServiceIPs []netip.Addr
 	addon      inventory.Addon

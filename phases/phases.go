@@ -7,6 +7,8 @@ package phases
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -79,6 +81,8 @@ type Cluster struct {
 	CARotation Rotation
 	// DeleteData are add-ons that are switched off and whose data is deleted.
 	DeleteData []string
+	// AddonVolumes are the directories that a restored cluster has for the volumes of add-ons, by node.
+	AddonVolumes map[string][]string
 
 	arch string // see On
 }
@@ -227,6 +231,19 @@ func (c Cluster) Image(artifact string) (step.Image, error) {
 		return step.Image{}, fmt.Errorf("bundle: artifact %s is not an image", artifact)
 	}
 	return step.Image{Ref: a.Ref, Blob: blob(a.Files[0])}, nil
+}
+
+// Checksum returns a short text that changes with the content of any of the images.
+func (c Cluster) Checksum(artifacts ...string) (string, error) {
+	sum := sha256.New()
+	for _, artifact := range artifacts {
+		image, err := c.On(c.ControlPlane()).Image(artifact)
+		if err != nil {
+			return "", err
+		}
+		sum.Write([]byte(image.Blob.SHA256))
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:8]), nil
 }
 
 func blob(f bundle.File) step.Blob {

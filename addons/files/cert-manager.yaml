@@ -165,6 +165,8 @@ spec:
       k8s-app: cert-manager
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: cert-manager
     spec:
@@ -304,6 +306,8 @@ spec:
       k8s-app: cert-manager-cainjector
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: cert-manager-cainjector
     spec:
@@ -429,6 +433,8 @@ spec:
       k8s-app: cert-manager-webhook
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: cert-manager-webhook
     spec:

@@ -86,6 +86,8 @@ spec:
       k8s-app: kube-dns
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: kube-dns
     spec:

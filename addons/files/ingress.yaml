@@ -2163,6 +2163,7 @@ spec:
   template:
     metadata:
       annotations:
+        muster/images: {{quote .Checksum}}
         prometheus.io/port: "8080"
         prometheus.io/scrape: "true"
       labels:

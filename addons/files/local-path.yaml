@@ -139,6 +139,10 @@ spec:
       k8s-app: local-path-provisioner
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
+        # Its client-go, before 0.36, reads the CA only when it starts.
+        muster/ca: {{ca "kubernetes"}}
       labels:
         k8s-app: local-path-provisioner
     spec:

@@ -60,6 +60,10 @@ spec:
       k8s-app: logs
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
+        # Without a claim its data ends with the pod, and keeps no node from being drained.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
       labels:
         k8s-app: logs
     spec:
@@ -238,6 +242,8 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: logs-collector
     spec:

@@ -839,6 +839,8 @@ spec:
       component: controller
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         app: metallb
         component: controller
@@ -918,8 +920,14 @@ spec:
     matchLabels:
       app: metallb
       component: speaker
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: 10%
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         app: metallb
         component: speaker

@@ -103,6 +103,8 @@ spec:
       k8s-app: metrics-server
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: metrics-server
     spec:

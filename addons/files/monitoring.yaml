@@ -278,6 +278,9 @@ spec:
       labels:
         k8s-app: monitoring
       annotations:
+        muster/images: {{quote .Checksum}}
+        # Without a claim its data ends with the pod, and keeps no node from being drained.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
         # Alertmanager reads its configuration only when it starts.
         muster/options: {{.Digest | quote}}
     spec:
@@ -456,6 +459,8 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: node-exporter
     spec:

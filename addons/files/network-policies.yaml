@@ -48,6 +48,10 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
+        # Its client-go, before 0.36, reads the CA only when it starts.
+        muster/ca: {{ca "kubernetes"}}
       labels:
         k8s-app: kube-network-policies
     spec:

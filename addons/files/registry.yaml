@@ -63,6 +63,8 @@ spec:
       k8s-app: registry
   template:
     metadata:
+      annotations:
+        muster/images: {{quote .Checksum}}
       labels:
         k8s-app: registry
     spec:

@@ -77,7 +77,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		if steps := slices.Concat(directories(c), images, files); len(steps) > 0 {
+		if steps := slices.Concat(directories(c), volumes(c, h), images, files); len(steps) > 0 {
 			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "image", Steps: steps, Needs: []plan.ID{runtime.Task(h.Name)}})
 		}
 		held, err := p.hold(c, h)
@@ -202,6 +202,9 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 		}
 		in.Images[artifact] = a.Ref
 	}
+	if in.Checksum, err = c.Checksum(catalogue.Images(name)...); err != nil {
+		return nil, err
+	}
 	addon, err := addons.Switched(name, in)
 	if err != nil {
 		return nil, err
@@ -236,6 +239,7 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 	as := c.AsAdmin()
 	var steps, waits step.List
 	var paths []string
+	var claim string
 	for _, s := range objects {
 		steps = append(steps, s)
 		switch o := s.(type) {
@@ -243,13 +247,14 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 			paths = append(paths, o.Collection()+"/"+o.Name)
 		case step.AddonClaim:
 			if o.YAML != "" {
-				paths = append(paths, o.Path())
+				claim = o.Path()
+				paths = append(paths, claim)
 			}
 		case step.Object:
 			paths = append(paths, o.Path+"/"+o.Name)
 			switch path.Base(o.Path) {
 			case "deployments":
-				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, Min: 1, Timeout: timeout})
+				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, Claim: claim, Min: 1, Timeout: timeout})
 			case "daemonsets":
 				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, DaemonSet: true, Min: 1, Timeout: timeout})
 			case "apiservices":

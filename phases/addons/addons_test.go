@@ -227,3 +227,21 @@ func TestDataIsChecked(t *testing.T) {
 		t.Errorf("claims are %q", claims)
 	}
 }
+
+// Only directories in which local-path creates volumes are opened to pods.
+func TestRestoredVolumes(t *testing.T) {
+	c := phasestest.Cluster(t, append(phasestest.OneAndTwo(), "addons: [local-path, registry]")...)
+	const volume = "/var/lib/muster-volumes/pvc-1_kube-system_registry"
+	c.AddonVolumes = map[string][]string{"w-2": {volume, "/etc/pvc-2", "/var/lib/muster-volumes/../pvc-3", "/var/lib/muster-volumes/other"}}
+	var created []string
+	for _, task := range planned(t, c) {
+		for _, s := range task.Steps {
+			if dir, is := s.(step.Directory); is && !dir.Whole {
+				created = append(created, task.Host+":"+dir.Path)
+			}
+		}
+	}
+	if !slices.Equal(created, []string{"w-2:" + volume}) {
+		t.Errorf("created are %q", created)
+	}
+}

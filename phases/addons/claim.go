@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
@@ -19,6 +20,20 @@ import (
 func keepsData(a inventory.Addon) bool {
 	_, has := a.Options["storageClass"]
 	return has
+}
+
+// volumes returns the steps that create the directories of add-ons' volumes on a host, as local-path
+// does. After a restore on a new machine their claims are bound, so that local-path creates none.
+func volumes(c phases.Cluster, h inventory.Host) step.List {
+	provisioner, _ := c.Addon(catalogue.LocalPath)
+	var steps step.List
+	for _, dir := range c.AddonVolumes[h.Name] {
+		// Whoever can write a PersistentVolume must not open other directories to all users.
+		if slices.Contains(provisioner.Options["directories"], path.Dir(dir)) && strings.HasPrefix(path.Base(dir), "pvc-") {
+			steps = append(steps, step.Directory{Path: dir, Mode: 0o777})
+		}
+	}
+	return steps
 }
 
 // withClaim returns the objects of an add-on with a step.AddonClaim instead of its claim. That is

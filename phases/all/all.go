@@ -93,14 +93,28 @@ func Join(c phases.Cluster, p plan.Plan, hosts []string) plan.Plan {
 		}
 	}
 	named := func(host string) bool { return slices.Contains(hosts, host) }
-	return p.Only(func(t plan.Task) bool {
-		f, asked := c.Facts[t.Host]
-		takesPart := named(t.Host) || !asked || f.Cluster != ""
+	takesPart := func(host string) bool {
+		f, asked := c.Facts[host]
+		return named(host) || !asked || f.Cluster != ""
+	}
+	return p.Only(withImages(p, takesPart, func(t plan.Task) bool {
+		_, asked := c.Facts[t.Host]
 		renews := t.Phase == renewal.Phase{}.Name() && named(t.Host)
 		// A control plane that does not answer gets its copy later.
 		copies := asked && len(hosts) > 0 && backup.CopiesInventory(t)
 		h, _ := c.Host(t.Host)
 		shares := together[t.Phase] && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd))
-		return takesPart && (named(t.About()) || shares || renews || copies)
-	})
+		return takesPart(t.Host) && (named(t.About()) || shares || renews || copies)
+	}))
+}
+
+// withImages narrows a choice of tasks: CoreDNS and an add-on stay as they are unless all of their
+// nodes get their images, as new pods could not start on the others.
+func withImages(p plan.Plan, inCluster func(host string) bool, chosen func(plan.Task) bool) func(plan.Task) bool {
+	lacking := make(map[plan.ID]bool)
+	for _, t := range p.Tasks { // in these phases a task comes after those that it needs
+		needsLacking := slices.ContainsFunc(t.Needs, func(id plan.ID) bool { return lacking[id] })
+		lacking[t.ID()] = runsInPods(t) && (needsLacking || inCluster(t.Host) && !chosen(t))
+	}
+	return func(t plan.Task) bool { return chosen(t) && !lacking[t.ID()] }
 }

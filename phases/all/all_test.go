@@ -280,6 +280,25 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+// Pods would not start on the worker, which gets no images.
+func TestJoinChangesNoPodsOfOtherHosts(t *testing.T) {
+	c := phasestest.Cluster(t, clusters()["addons"]...)
+	for hosts, want := range map[string][]string{
+		"cp-1":          {"cp-1/addons/metrics-server"},
+		"cp-1 cp-2 w-1": {"cp-1/coredns", "cp-1/addons/ingress", "cp-1/addons/metrics-server"},
+	} {
+		var applied []string
+		for _, task := range all.Join(c, whole(t, c), strings.Fields(hosts)).Tasks {
+			if id := string(task.ID()); id == "cp-1/coredns" || id == "cp-1/addons/ingress" || id == "cp-1/addons/metrics-server" {
+				applied = append(applied, id)
+			}
+		}
+		if !slices.Equal(applied, want) {
+			t.Errorf("with %s: %q", hosts, applied)
+		}
+	}
+}
+
 // A cluster with one control plane gets two more. They have the keys from the one
 // that runs, whatever its name, and begin to elect after it does.
 func TestGrowingFromOneControlPlane(t *testing.T) {

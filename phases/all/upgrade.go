@@ -48,15 +48,16 @@ const (
 	controllers = "controllers"
 	planeNodes  = "control-plane"
 	nodes       = "workers"
+	pods        = "pods" // CoreDNS and add-ons: one that does not start keeps no program at its version
 )
 
 // stages returns the order. No program may be newer than the API servers that it uses
 // (https://kubernetes.io/releases/version-skew-policy/), so on the way back they come last.
 func (u Upgrade) stages() []string {
 	if u.Older {
-		return []string{staging, planeNodes, nodes, controllers, apiServers, database}
+		return []string{staging, planeNodes, nodes, controllers, apiServers, database, pods}
 	}
-	return []string{staging, database, apiServers, controllers, planeNodes, nodes}
+	return []string{staging, database, apiServers, controllers, planeNodes, nodes, pods}
 }
 
 // stageOf returns the stage to which a task belongs. Nodes of control planes come before the
@@ -80,6 +81,9 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 			return controllers
 		}
 	}
+	if runsInPods(t) && slices.ContainsFunc(t.Steps, isObjectOrRollout) {
+		return pods
+	}
 	// Images are not among them: a new host has no containerd yet.
 	if t.Part == "install" || strings.HasPrefix(t.Part, "sign-") {
 		return staging
@@ -88,6 +92,14 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 		return planeNodes
 	}
 	return nodes
+}
+
+func isObjectOrRollout(s step.Step) bool {
+	switch s.(type) {
+	case step.Object, step.Rollout:
+		return true
+	}
+	return false
 }
 
 // stageOf is the function of this name, but without a gate that waits for an API server before
@@ -101,8 +113,8 @@ func (u Upgrade) stageOf(c phases.Cluster, t plan.Task) string {
 }
 
 // Order returns the plan in stages: a backup once all programs are uploaded, then all members
-// of etcd, all API servers, all controllers, and at last the nodes, of which each is drained
-// before its kubelet changes. Control planes are restarted one at a time in every stage.
+// of etcd, all API servers, all controllers, the nodes, of which each is drained before its kubelet
+// changes, and at last what runs in pods. Control planes are restarted one at a time in every stage.
 func (u Upgrade) Order(c phases.Cluster, p plan.Plan) plan.Plan {
 	p.Slots = maps.Clone(p.Slots)
 	members := p.Slots[plan.ControlPlane]

@@ -53,6 +53,8 @@ func (d diarist) Apply(_ context.Context, steps step.List, check bool, each func
 			d.lines = append(d.lines, "tested backup")
 		case step.Drain:
 			d.lines = append(d.lines, s.Node+" drained")
+		case step.Rollout:
+			d.lines = append(d.lines, "rollout of "+s.Name)
 		case step.Settled:
 			d.lines = append(d.lines, steps[i-1].(step.Cordon).Node+" returned")
 		}
@@ -106,8 +108,8 @@ func last(lines []string, text string) int {
 	return -1
 }
 
-// No program is ever newer than an API server, and a node serves pods before the next one is
-// drained.
+// No program is ever newer than an API server, a node serves pods before the next one is drained, and
+// no program waits for an add-on.
 func TestUpgradeOrder(t *testing.T) {
 	up := []string{"tested backup", "etcd.service", "kube-apiserver", "kube-controller-manager", "kubelet"}
 	for name, lines := range clusters() {
@@ -118,6 +120,9 @@ func TestUpgradeOrder(t *testing.T) {
 					if last(got, order[i]) > first(got, next) || first(got, next) < 0 {
 						t.Errorf("%s after %s:\n%s", order[i], next, strings.Join(got, "\n"))
 					}
+				}
+				if at := first(got, "rollout"); at >= 0 && at < last(got, ".service") {
+					t.Errorf("a service waits for the %s", got[at])
 				}
 				_, nodes := running(t, lines)
 				for _, n := range nodes {
