@@ -33,11 +33,14 @@ type Goal interface {
 // Validate returns the errors of Plan that no state of the cluster changes, so that a
 // caller can report them before it connects to hosts.
 func (c *Cluster) Validate(g Goal) error {
-	err := g.validate(c.Inventory)
-	if _, converges := g.(Converge); converges && err == nil {
+	if err := g.validate(c.Inventory); err != nil || c.Artifacts == nil {
+		return err
+	}
+	switch g.(type) {
+	case Converge, Restore, Standby:
 		return addons.Missing(c.Inventory, c.Artifacts)
 	}
-	return err
+	return nil
 }
 
 // Plan returns what has to be done to reach a goal. It is a pure function. Hosts that
@@ -57,7 +60,7 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.Source, Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
-		CARotation: s.currentRotation(),
+		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes,
 	}, joining)
 }
 
@@ -77,6 +80,8 @@ type Converge struct {
 	DeleteData []string
 	// StartStopped allows the start of a cluster that StandDown has stopped.
 	StartStopped bool
+	// Restored is set after Restore: add-ons get empty volumes on machines that lack theirs.
+	Restored bool
 }
 
 func (g Converge) validate(inv inventory.Inventory) error {

@@ -44,6 +44,8 @@ type State struct {
 
 	// rotation is what a plan makes of CAs; nil keeps the state that they are in.
 	rotation *phases.Rotation
+	// addonVolumes are those of phases.Cluster; see Assess.
+	addonVolumes map[string][]string
 }
 
 // hostPool is the part of pool.Pool that Observe needs.

@@ -5,7 +5,10 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/backup/standby"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -127,6 +130,14 @@ func (c *Cluster) CanContinue(first inventory.Inventory) error {
 	}
 	if err := keepsNetworks(first.Network, c.Inventory.Network, "the inventory of the first site"); err != nil {
 		return err
+	}
+	// A load balancer has addresses of its site, and the second one may do without.
+	lost := slices.DeleteFunc(LostAddons(first, c.Inventory), func(name string) bool {
+		known, _ := catalogue.Find(name)
+		return known.Entry != ""
+	})
+	if len(lost) > 0 {
+		return fmt.Errorf("the first site has add-ons that the inventory of the second one lacks, and would switch off: %s: copy the entry `addons`", strings.Join(lost, ", "))
 	}
 	for _, h := range c.Inventory.Hosts {
 		for _, other := range first.Hosts {

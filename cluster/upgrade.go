@@ -64,14 +64,19 @@ type Impact struct {
 }
 
 // Assess returns the state with the impact of a goal that upgrades the cluster, or accepts an
-// upgrade, if an API server answers.
-func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (State, error) {
+// upgrade, if an API server answers. After a restore it adds the volumes of add-ons.
+func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err error) {
 	converge, is := g.(Converge)
+	if converge.Restored {
+		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool); err != nil {
+			return s, err
+		}
+	}
 	if s.silent() || !s.Upgrades(c.Inventory) && (!is || !converge.accepts(s)) {
 		return s, nil
 	}
 	var unread error
-	s, err := c.AssessDrains(ctx, s)
+	s, err = c.AssessDrains(ctx, s)
 	s.Impact.APIs, unread = c.Pool.APIUse(ctx, slices.Sorted(maps.Keys(s.APIServers)), c.phases(s).AsAdmin())
 	return s, errors.Join(err, unread)
 }

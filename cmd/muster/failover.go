@@ -103,13 +103,13 @@ func (s *session) failover(ctx context.Context, flags failoverFlags) error {
 		return untouched(fmt.Errorf("the first site answers: %s. Two clusters with the same identity would run all pods twice: `muster standby switchover` stops the first one "+
 			"and loses no data; if it cannot be stopped, turn its machines off. --force continues nevertheless, as for a drill", strings.Join(answers, ", ")))
 	}
-	return s.takeOver(ctx, a, former.Network, flags, failoverQuestion(answers))
+	return s.takeOver(ctx, a, former, flags, failoverQuestion(answers))
 }
 
 // takeOver restores a backup, and removes what the cluster had at its first site.
-func (s *session) takeOver(ctx context.Context, a *backup.Archive, network inventory.Network, flags failoverFlags,
+func (s *session) takeOver(ctx context.Context, a *backup.Archive, former inventory.Inventory, flags failoverFlags,
 	question func(cluster.Restore, cluster.State, time.Time) string) error {
-	before, err := s.restore(ctx, a, network, flags.runFlags, question)
+	before, err := s.restore(ctx, a, former, flags.runFlags, question)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s *session) resume(ctx context.Context, flags failoverFlags) error {
 	if err := s.removeFormerNodes(ctx, flags); err != nil {
 		return err
 	}
-	if err := s.converge(ctx, nil, cluster.Converge{Ignore: flags.ignore, Drain: leave.Drain{Timeout: drainTimeout}}, flags.runFlags); err != nil {
+	if err := s.convergeRestored(ctx, flags.runFlags); err != nil {
 		return err
 	}
 	return s.complete(ctx, flags)
@@ -346,7 +346,7 @@ func (s *session) switchover(ctx context.Context, flags failoverFlags) error {
 	}
 	defer a.Close()
 	flags.yes = flags.yes || current // nothing is lost, and the move is confirmed
-	return s.takeOver(ctx, a, first.Inventory.Network, flags, stoppedQuestion)
+	return s.takeOver(ctx, a, first.Inventory, flags, stoppedQuestion)
 }
 
 // canRestore returns what would keep the second site from continuing the cluster, before the

@@ -69,7 +69,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 			if err != nil {
 				return untouched(err)
 			}
-			before, err := c.restore(cmd.Context(), archive, former.Network, flags, restoreQuestion)
+			before, err := c.restore(cmd.Context(), archive, former, flags, restoreQuestion)
 			if err != nil {
 				return err
 			}
@@ -87,11 +87,11 @@ func newRestoreCommand(s streams) *cobra.Command {
 	return cmd
 }
 
-// restore begins the cluster on one or two hosts. network is that of the backup's cluster, and
+// restore begins the cluster on one or two hosts. former is the inventory of the backup's cluster, and
 // question returns what has to be confirmed before. It returns the state before, for joinOthers.
-func (s *session) restore(ctx context.Context, a *backup.Archive, network inventory.Network, flags runFlags,
+func (s *session) restore(ctx context.Context, a *backup.Archive, former inventory.Inventory, flags runFlags,
 	question func(cluster.Restore, cluster.State, time.Time) string) (cluster.State, error) {
-	g := cluster.Restore{Manifest: a.Manifest, Network: network, Run: time.Now().UTC().Format("20060102T150405Z"), Ignore: flags.ignore}
+	g := cluster.Restore{Manifest: a.Manifest, Network: former.Network, Run: time.Now().UTC().Format("20060102T150405Z"), Ignore: flags.ignore}
 	var err error
 	if g.EncryptionKeys, err = encryptionKeys(a); err != nil {
 		return cluster.State{}, untouched(err)
@@ -104,6 +104,9 @@ func (s *session) restore(ctx context.Context, a *backup.Archive, network invent
 	have, p, err := s.prepare(ctx, nil, g)
 	if err != nil {
 		return cluster.State{}, untouched(err)
+	}
+	if lost := cluster.LostAddons(former, s.Inventory); len(lost) > 0 {
+		s.warn(fmt.Sprintf("the backup has add-ons that are switched off, as %s does not have them: %s", s.file, strings.Join(lost, ", ")))
 	}
 	if err := s.confirm(ctx, flags.yes, question(g, have, time.Now())); err != nil {
 		return have, err
@@ -118,13 +121,17 @@ func (s *session) joinOthers(ctx context.Context, before cluster.State, flags ru
 	fmt.Fprintf(s.err, "the cluster has the state of the backup; the other hosts join it\n") //nolint:errcheck // progress
 	rest, absent := s.WithoutAbsent(before)
 	s.Cluster = rest
-	if err := s.converge(ctx, nil, cluster.Converge{Ignore: flags.ignore, Drain: leave.Drain{Timeout: drainTimeout}}, flags); err != nil {
+	if err := s.convergeRestored(ctx, flags); err != nil {
 		return err
 	}
 	for _, name := range absent {
 		fmt.Fprintf(s.out, "next: muster replace %s, once its machine was erased or replaced\n", name)
 	}
 	return nil
+}
+
+func (s *session) convergeRestored(ctx context.Context, flags runFlags) error {
+	return s.converge(ctx, nil, cluster.Converge{Ignore: flags.ignore, Drain: leave.Drain{Timeout: drainTimeout}, Restored: true}, flags)
 }
 
 // openBackup reads and verifies a backup.

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/inventory"
+)
+
+// LostAddons returns the names of the add-ons that a cluster had with a former inventory, and that
+// the present one switches off.
+func LostAddons(former, present inventory.Inventory) []string {
+	var lost []string
+	for _, a := range former.Addons {
+		if _, on := present.Addon(a.Name); !on {
+			lost = append(lost, a.Name)
+		}
+	}
+	return lost
+}
+
+// AddonVolumes returns the directories of the volumes that add-ons have from local-path, by node.
+// It asks the first of the named control planes that answers.
+func AddonVolumes(ctx context.Context, inv inventory.Inventory, control []string, r Runner) (map[string][]string, error) {
+	if _, on := inv.Addon(catalogue.LocalPath); !on {
+		return map[string][]string{}, nil
+	}
+	var list struct {
+		Items []struct {
+			Metadata struct{ Annotations map[string]string }
+			Spec     struct {
+				ClaimRef struct{ Namespace, Name string }
+				Local    struct{ Path string }
+			}
+		}
+	}
+	out, err := get(ctx, inv, control, r, "/api/v1/persistentvolumes")
+	if err == nil {
+		err = json.Unmarshal(out, &list)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the volumes of add-ons: %w", err)
+	}
+	volumes := make(map[string][]string)
+	for _, v := range list.Items {
+		node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef
+		if _, on := inv.Addon(claim.Name); on && claim.Namespace == "kube-system" && node != "" {
+			volumes[node] = append(volumes[node], v.Spec.Local.Path)
+		}
+	}
+	return volumes, nil
+}
