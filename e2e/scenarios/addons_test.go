@@ -5,8 +5,11 @@
 package scenarios
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -186,4 +189,71 @@ func TestAddonLosesItsVolume(t *testing.T) {
 	t.Log(u.muster(t, "replace", "w-1", "--delete-local-data"))
 	t.Log(u.muster(t, "apply"))
 	u.muster(t, "images", "list")
+}
+
+// TestAddonsInOperation takes a cluster with add-ons through what happens after its first day.
+func TestAddonsInOperation(t *testing.T) {
+	skipUnlessAll(t)
+	u := newUser(t, lab.Spec{Name: "e2e-operation", Machines: lab.Standard(1, 1, 0, 1536)})
+	u.muster(t, "addons", "enable", "local-path", "network-policies", "registry")
+	u.muster(t, "bundle", "build")
+	u.muster(t, "init")
+	for _, part := range []struct {
+		name string
+		run  func(t *testing.T)
+	}{
+		{"apply while the node with a volume is in maintenance", u.volumeInMaintenance},
+		{"restore on new machines", u.volumesRestored},
+		{"a bundle with other programs of the same versions", u.programsReplaced},
+	} {
+		if !t.Run(part.name, part.run) {
+			t.FailNow()
+		}
+	}
+}
+
+func (u *user) volumeInMaintenance(t *testing.T) {
+	t.Log(u.muster(t, "maintenance", "w-1", "on"))
+	t.Log(u.muster(t, "apply"))
+	u.muster(t, "maintenance", "w-1", "off")
+	u.kubectl(t, "-n", "kube-system", "rollout", "status", "deployment/registry", "--timeout=5m")
+}
+
+func (u *user) volumesRestored(t *testing.T) {
+	u.muster(t, "backup", "create", "--to", u.dir)
+	for _, change := range []func(context.Context, string) error{u.lab.Erase, u.lab.Start} {
+		if err := errors.Join(change(t.Context(), "cp-1"), change(t.Context(), "w-1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	eventually(t, time.Minute, "the registry answers", func() error {
+		if r := u.run(t, "muster", "", "images", "list"); r.code != 0 {
+			return errors.New(r.stderr)
+		}
+		return nil
+	})
+}
+
+// programsReplaced applies a bundle of the last commit in which some programs print one more line.
+func (u *user) programsReplaced(t *testing.T) {
+	const line = "a later build"
+	workloads := map[string]string{"coredns": "deployment/coredns", "kube-network-policies": "daemonset/kube-network-policies"}
+	source := sourceOf(t, "HEAD")
+	for module := range workloads {
+		program := fmt.Appendf(nil, "package main\n\nfunc init() { println(%q) }\n", line)
+		if err := os.WriteFile(filepath.Join(source, "bundle", "modules", module, "later.go"), program, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	env := []string{"MUSTER_BUNDLE=" + t.TempDir(), "MUSTER_INVENTORY=" + u.inventory}
+	later := *u
+	later.dir, later.env = programs(t, source, env...), append(u.env, env...)
+	t.Log(later.muster(t, "apply"))
+	for _, workload := range workloads {
+		if log := u.kubectl(t, "-n", "kube-system", "logs", workload); !strings.Contains(log, line) {
+			t.Errorf("%s runs the former program:\n%s", workload, log)
+		}
+	}
+	later.applyNothing(t, "cp-1", "w-1")
 }
