@@ -139,8 +139,8 @@ func podTemplate(t *testing.T, o addons.Object) (corev1.PodTemplateSpec, bool) {
 	return corev1.PodTemplateSpec{}, false
 }
 
-// A new image under the same name replaces the pods, and none of them keeps an upgrade from draining
-// its node.
+// A new image under the same name replaces the pods, also while one is on a dead node, and none of them
+// keeps an upgrade from draining its node.
 func TestPodsCanBeUpgraded(t *testing.T) {
 	dns, err := addons.CoreDNS(coreDNSInput())
 	if err != nil {
@@ -154,6 +154,10 @@ func TestPodsCanBeUpgraded(t *testing.T) {
 			}
 			if template.Annotations["muster/images"] != checksum {
 				t.Errorf("%s: the pods of %s have the annotations %v", a.Name, o.Name, template.Annotations)
+			}
+			hasClaim := slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
+			if recreates := bytes.Contains(o.YAML, []byte("type: Recreate")); recreates != hasClaim {
+				t.Errorf("%s: %s has a claim: %t, and waits for its former pod: %t", a.Name, o.Name, hasClaim, recreates)
 			}
 			safe := strings.Split(template.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], ",")
 			for _, v := range template.Spec.Volumes {

@@ -81,11 +81,15 @@ func keepsNetworks(has, wants inventory.Network, place string) error {
 	if wants.Contains(has.Pods) { // it may grow
 		pods = has.Pods
 	}
+	cni := wants.CNI
+	if has.CNI == inventory.Flannel && cni == inventory.UnderlayCNI { // which adds to it
+		cni = has.CNI
+	}
 	for _, part := range []struct {
 		name       string
 		has, wants any
 	}{
-		{"pods", has.Pods, pods}, {"services", has.Services, wants.Services}, {"domain", has.Domain, wants.Domain},
+		{"pods", has.Pods, pods}, {"services", has.Services, wants.Services}, {"domain", has.Domain, wants.Domain}, {"cni", has.CNI, cni},
 	} {
 		if has, wants := fmt.Sprint(part.has), fmt.Sprint(part.wants); has != wants {
 			return fmt.Errorf("network.%s is %s in %s, and %s in the inventory: a cluster keeps its networks", part.name, has, place, wants)

@@ -135,6 +135,7 @@ func TestSitesBelongTogether(t *testing.T) {
 		"the first site has cluster prod":     func(inv *inventory.Inventory) { inv.Cluster = "prod" },
 		"would switch off: ingress: copy":     func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
 		"with Kubernetes 1.36.9":              func(inv *inventory.Inventory) { inv.Kubernetes = "1.36.9" },
+		"network.cni is custom in":            func(inv *inventory.Inventory) { inv.Network.CNI = inventory.CustomCNI },
 		"network.domain is example.org in":    func(inv *inventory.Inventory) { inv.Network.Domain = "example.org" },
 		"cp-1 (192.0.2.1) is a host of the f": func(inv *inventory.Inventory) { inv.Hosts = s.Inventory.Hosts },
 	} {

@@ -233,17 +233,19 @@ func (c Cluster) Image(artifact string) (step.Image, error) {
 	return step.Image{Ref: a.Ref, Blob: blob(a.Files[0])}, nil
 }
 
-// Checksum returns a short text that changes with the content of any of the images.
-func (c Cluster) Checksum(artifacts ...string) (string, error) {
+// Checksum returns a short text that changes with the content of any of the artifacts, for any of the
+// architectures that the bundle has.
+func (c Cluster) Checksum(artifacts ...string) string {
 	sum := sha256.New()
 	for _, artifact := range artifacts {
-		image, err := c.On(c.ControlPlane()).Image(artifact)
-		if err != nil {
-			return "", err
+		for _, arch := range bundle.Architectures() {
+			a, _ := c.Artifacts.Lookup(bundle.NameFor(artifact, arch)) // one that is missing has no files
+			for _, f := range a.Files {
+				sum.Write([]byte(f.SHA256))
+			}
 		}
-		sum.Write([]byte(image.Blob.SHA256))
 	}
-	return hex.EncodeToString(sum.Sum(nil)[:8]), nil
+	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
 func blob(f bundle.File) step.Blob {

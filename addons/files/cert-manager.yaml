@@ -159,7 +159,11 @@ spec:
   replicas: 1
   # A pod is ready only while it holds the lease, so the former one has to end first.
   strategy:
-    type: Recreate
+    # Recreate would also wait for a pod on a dead node, which never ends.
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
   selector:
     matchLabels:
       k8s-app: cert-manager

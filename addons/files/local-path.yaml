@@ -133,7 +133,11 @@ spec:
   # Two would create each volume twice. Volumes that exist do not need it.
   replicas: 1
   strategy:
-    type: Recreate
+    # Recreate would also wait for a pod on a dead node, which never ends.
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
   selector:
     matchLabels:
       k8s-app: local-path-provisioner

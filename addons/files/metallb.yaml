@@ -832,7 +832,11 @@ spec:
   # Two would assign the same address twice. Addresses that are assigned do not need it.
   replicas: 1
   strategy:
-    type: Recreate
+    # Recreate would also wait for a pod on a dead node, which never ends.
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
   selector:
     matchLabels:
       app: metallb

@@ -269,7 +269,15 @@ spec:
   replicas: 1
   # Two pods cannot write the same data.
   strategy:
+{{- if .VolumeClass}}
     type: Recreate
+{{- else}}
+    # Recreate would also wait for a pod on a dead node, which never ends.
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
+{{- end}}
   selector:
     matchLabels:
       k8s-app: monitoring

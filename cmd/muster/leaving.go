@@ -205,7 +205,13 @@ func newReplaceCommand(s streams) *cobra.Command {
 			defer c.close()
 			c.LeaveOut = cluster.AbsentOthers(hosts...)
 			goal.Host, goal.Ignore = hosts[0], flags.ignore
-			return c.converge(cmd.Context(), hosts, goal, flags)
+			if err := c.converge(cmd.Context(), hosts, goal, flags); err != nil {
+				return err
+			}
+			if goal.DeleteLocalData {
+				fmt.Fprintln(s.err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
+			}
+			return nil
 		},
 	}
 	flags.add(cmd)

@@ -194,16 +194,13 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := addons.Input{Inventory: c.Inventory, Images: make(map[string]string), ServiceIPs: ips}
+	in := addons.Input{Inventory: c.Inventory, Images: make(map[string]string), Checksum: c.Checksum(catalogue.Images(name)...), ServiceIPs: ips}
 	for _, artifact := range catalogue.Images(name) {
 		a, err := c.On(c.ControlPlane()).Artifact(artifact)
 		if err != nil {
 			return nil, err
 		}
 		in.Images[artifact] = a.Ref
-	}
-	if in.Checksum, err = c.Checksum(catalogue.Images(name)...); err != nil {
-		return nil, err
 	}
 	addon, err := addons.Switched(name, in)
 	if err != nil {
@@ -229,8 +226,12 @@ func apply(c phases.Cluster, name string) (step.List, error) {
 	return managed(c, name, slices.Concat(certificates, definitions, objects)), nil
 }
 
-// timeout is how long the pods of an add-on may take to be ready.
-const timeout = 6 * time.Minute
+const (
+	// timeout is how long the pods of an add-on may take to be ready.
+	timeout = 6 * time.Minute
+	// daemonSetTimeout is that of pods on all nodes, which are replaced in ten rounds.
+	daemonSetTimeout = 15 * time.Minute
+)
 
 // managed returns the steps that apply some objects, wait until these work, and then delete those
 // that the add-on had before. The objects are recorded first, so that none is forgotten after an
@@ -256,7 +257,7 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 			case "deployments":
 				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, Claim: claim, Min: 1, Timeout: timeout})
 			case "daemonsets":
-				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, DaemonSet: true, Min: 1, Timeout: timeout})
+				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, DaemonSet: true, Min: 1, Timeout: daemonSetTimeout})
 			case "apiservices":
 				waits = append(waits, step.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Available", Timeout: timeout})
 			case "customresourcedefinitions": // which the next objects may need

@@ -48,7 +48,7 @@ const (
 	controllers = "controllers"
 	planeNodes  = "control-plane"
 	nodes       = "workers"
-	pods        = "pods" // CoreDNS and add-ons: one that does not start keeps no program at its version
+	pods        = "pods" // CoreDNS and add-ons on the way back, which must not wait for one that is broken
 )
 
 // stages returns the order. No program may be newer than the API servers that it uses
@@ -57,7 +57,7 @@ func (u Upgrade) stages() []string {
 	if u.Older {
 		return []string{staging, planeNodes, nodes, controllers, apiServers, database, pods}
 	}
-	return []string{staging, database, apiServers, controllers, planeNodes, nodes, pods}
+	return []string{staging, database, apiServers, controllers, planeNodes, nodes}
 }
 
 // stageOf returns the stage to which a task belongs. Nodes of control planes come before the
@@ -81,14 +81,11 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 			return controllers
 		}
 	}
-	if runsInPods(t) && slices.ContainsFunc(t.Steps, isObjectOrRollout) {
-		return pods
-	}
 	// Images are not among them: a new host has no containerd yet.
 	if t.Part == "install" || strings.HasPrefix(t.Part, "sign-") {
 		return staging
 	}
-	if h, _ := c.Host(t.About()); h.Has(inventory.ControlPlane) && !runsInPods(t) {
+	if h, _ := c.Host(t.About()); h.Has(inventory.ControlPlane) && (!runsInPods(t) || t.Part == "image") {
 		return planeNodes
 	}
 	return nodes
@@ -103,8 +100,11 @@ func isObjectOrRollout(s step.Step) bool {
 }
 
 // stageOf is the function of this name, but without a gate that waits for an API server before
-// one is repaired.
+// one is repaired, and with the stage pods.
 func (u Upgrade) stageOf(c phases.Cluster, t plan.Task) string {
+	if u.Older && runsInPods(t) && slices.ContainsFunc(t.Steps, isObjectOrRollout) {
+		return pods
+	}
 	stage := stageOf(c, t)
 	if u.Silent && (stage == staging || stage == database) {
 		return apiServers
@@ -113,8 +113,8 @@ func (u Upgrade) stageOf(c phases.Cluster, t plan.Task) string {
 }
 
 // Order returns the plan in stages: a backup once all programs are uploaded, then all members
-// of etcd, all API servers, all controllers, the nodes, of which each is drained before its kubelet
-// changes, and at last what runs in pods. Control planes are restarted one at a time in every stage.
+// of etcd, all API servers, all controllers, and at last the nodes, of which each is drained
+// before its kubelet changes. Control planes are restarted one at a time in every stage.
 func (u Upgrade) Order(c phases.Cluster, p plan.Plan) plan.Plan {
 	p.Slots = maps.Clone(p.Slots)
 	members := p.Slots[plan.ControlPlane]

@@ -109,7 +109,7 @@ func last(lines []string, text string) int {
 }
 
 // No program is ever newer than an API server, a node serves pods before the next one is drained, and
-// no program waits for an add-on.
+// on the way back no program waits for an add-on.
 func TestUpgradeOrder(t *testing.T) {
 	up := []string{"tested backup", "etcd.service", "kube-apiserver", "kube-controller-manager", "kubelet"}
 	for name, lines := range clusters() {
@@ -121,7 +121,7 @@ func TestUpgradeOrder(t *testing.T) {
 						t.Errorf("%s after %s:\n%s", order[i], next, strings.Join(got, "\n"))
 					}
 				}
-				if at := first(got, "rollout"); at >= 0 && at < last(got, ".service") {
+				if at := first(got, "rollout"); older && at >= 0 && at < last(got, ".service") {
 					t.Errorf("a service waits for the %s", got[at])
 				}
 				_, nodes := running(t, lines)

@@ -36,12 +36,8 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	checksum, err := c.Checksum("coredns")
-	if err != nil {
-		return nil, err
-	}
 	addon, err := addons.CoreDNS(addons.CoreDNSInput{
-		Version: artifact.Version, Image: artifact.Ref, Checksum: checksum, ClusterIPs: dns, Domain: c.Network.Domain,
+		Version: artifact.Version, Image: artifact.Ref, Checksum: c.Checksum("coredns"), ClusterIPs: dns, Domain: c.Network.Domain,
 	})
 	if err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (r Rollout) Done(ctx context.Context, h *host.Host) (bool, error) {
 	return false, fmt.Errorf("%d of %d pods are of the new version", updated, all)
 }
 
-// volumeAway reports whether the volume of the pods is on a node that is down or cordoned.
+// volumeAway reports whether the volume of the pods is on a node that is down or in maintenance.
 func (r Rollout) volumeAway(ctx context.Context, h *host.Host) (bool, error) {
 	if r.Claim == "" {
 		return false, nil
@@ -88,7 +88,7 @@ func (r Rollout) volumeAway(ctx context.Context, h *host.Host) (bool, error) {
 		return false, err
 	}
 	n, err := getNode(ctx, h, r.As, c.node())
-	return err == nil && (!n.ready() || n.Spec.Unschedulable), err
+	return err == nil && (!n.ready() || n.Metadata.Annotations[CordonNote] != ""), err
 }
 
 // stalls reports whether a node that is not Ready can hold up the rollout until it returns: in a

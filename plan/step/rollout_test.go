@@ -15,6 +15,7 @@ func TestRollout(t *testing.T) {
 		ready    = "status: {conditions: [{type: Ready, status: 'True'}]}"
 		down     = "status: {conditions: [{type: Ready, status: Unknown}]}"
 		cordoned = "spec: {unschedulable: true}\n" + ready
+		drained  = "metadata: {annotations: {muster/cordoned: 'true'}}\n" + cordoned
 		halfSet  = "status: {desiredNumberScheduled: 3, updatedNumberScheduled: 1, numberAvailable: 2}"
 	)
 	for name, test := range map[string]struct {
@@ -26,7 +27,8 @@ func TestRollout(t *testing.T) {
 		"the new pod crashes":    {"deployment", "status: {replicas: 2, updatedReplicas: 1, availableReplicas: 1}", down, false},
 		"no pod":                 {"deployment", "status: {replicas: 1, updatedReplicas: 1}", ready, false},
 		"its volume is down":     {"deployment", "status: {replicas: 1, updatedReplicas: 1}", down, true},
-		"its volume is cordoned": {"deployment", "status: {replicas: 1, updatedReplicas: 1}", cordoned, true},
+		"its volume is cordoned": {"deployment", "status: {replicas: 1, updatedReplicas: 1}", cordoned, false},
+		"in maintenance":         {"deployment", "status: {replicas: 1, updatedReplicas: 1}", drained, true},
 		"old pods on two nodes":  {"daemonset", halfSet, ready, false},
 		"a node holds it up":     {"daemonset", halfSet, down, true},
 	} {
