@@ -15,10 +15,10 @@ import (
 type cores map[int]int
 
 // load is the part that a machine has in the work of its processor: a control plane has
-// at least twice that of a worker, also at rest.
+// at least twice that of a worker at rest, and all others wait for it.
 func (m machineRecord) load() int {
 	if slices.Contains(m.Roles, roleControlPlane) {
-		return 2
+		return 3
 	}
 	return 1
 }

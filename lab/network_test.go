@@ -40,7 +40,7 @@ func TestCoresAreTakenInTurn(t *testing.T) {
 	for _, roles := range [][]string{{roleControlPlane}, {roleControlPlane}, {"worker"}, {"worker"}, {"worker"}} {
 		got = append(got, c.take(machineRecord{Roles: roles}))
 	}
-	if want := []int{1, 0, 2, 1, 2}; !slices.Equal(got, want) {
+	if want := []int{1, 0, 2, 2, 1}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
