@@ -51,7 +51,7 @@ func TestSandbox(t *testing.T) {
 	}
 	got := r.Started()[0]
 	if got.Metadata.Name != "a" || got.Metadata.Namespace != "muster" || got.Metadata.Uid != "u" || got.Hostname != "a" ||
-		got.DnsConfig.Servers[0] != "127.0.0.1" || got.Linux.CgroupParent != "system.slice" {
+		got.DnsConfig.Servers[0] != "127.0.0.1" || got.Linux.CgroupParent != "system.slice" || got.Annotations["kubernetes.io/config.source"] != "muster" {
 		t.Errorf("the runtime was asked for %+v", got)
 	}
 	for range 2 { // the kubelet may have been faster

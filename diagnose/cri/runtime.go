@@ -95,13 +95,18 @@ type Sandbox struct {
 // slice is a cgroup that exists on every host with systemd.
 const slice = "system.slice"
 
+// source is the kubelet's annotation for where a pod is defined (pkg/kubelet/types). Unless it is
+// "api", muster-underlay does not wait for an address, which only pods of the API get.
+const source = "kubernetes.io/config.source"
+
 // Run starts a sandbox with its network, and returns its ID.
 func (c *Client) Run(ctx context.Context, s Sandbox) (string, error) {
 	config := message(
 		nested(1, message(text(1, s.Name), text(2, s.UID), text(3, s.Namespace))), // PodSandboxMetadata
-		text(2, s.Name),                    // hostname
-		nested(4, text(1, s.DNS)),          // DNSConfig
-		nested(8, message(text(1, slice))), // LinuxPodSandboxConfig
+		text(2, s.Name),           // hostname
+		nested(4, text(1, s.DNS)), // DNSConfig
+		nested(7, message(text(1, source), text(2, "muster"))), // annotations
+		nested(8, message(text(1, slice))),                     // LinuxPodSandboxConfig
 	)
 	answer, err := c.call(ctx, "RunPodSandbox", nested(1, config))
 	if err != nil {

@@ -23,11 +23,14 @@ func TestUnderlay(t *testing.T) {
 	machines := []string{"cp-1", "w-1"}
 	bare := u.states(t, machines...)
 	u.muster(t, "init")
-	u.edit(t, "\nnetwork:\n", "\nnetwork:\n  cni: underlay\n  underlay: {addresses: [10.77.0.100-10.77.0.119, 'fd77::100-fd77::119'], namespaces: [shop]}\n")
+	u.edit(t, "\nnetwork:\n", "\nnetwork:\n  cni: underlay\n  underlay: {addresses: [10.77.0.100-10.77.0.119, 'fd77::100-fd77::119']}\n")
 	u.muster(t, "addons", "enable", "network-policies")
 	u.muster(t, "bundle", "build")
 	t.Log(u.muster(t, "apply"))
 	u.kubectl(t, "delete", "pods", "-l", "k8s-app=kube-dns", kubeSystem) // which have the MTU of vxlan
+	u.runsAgain(t, time.Minute)                                          // the pods of `muster status` are in no namespace that is exempt
+	u.edit(t, "'fd77::100-fd77::119']}", "'fd77::100-fd77::119'], namespaces: [shop]}")
+	u.muster(t, "apply")
 	u.muster(t, "sample")
 	u.applyNothing(t, machines...)
 	u.kubectl(t, "apply", "-f", "testdata/underlay.yaml")
