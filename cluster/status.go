@@ -161,7 +161,7 @@ func (l *look) each(do func(i int, h *Host)) {
 
 // intended are findings that a person wants so, or that do not concern the
 // cluster's health.
-var intended = []string{"node-cordoned", "other-release", "other-version"}
+var intended = []string{"node-cordoned", "other-release", "other-version", "pods-untested"}
 
 // Well reports whether nothing is wrong with a host.
 func (h Host) Well() bool { return len(h.problems(nil)) == 0 }
@@ -281,9 +281,10 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 	if err != nil {
 		st.found(diagnose.Start(fmt.Sprintf("no pod could be tried: %v", err)))
 	}
-	l.pods[i] = pod
-	st.Pod = &Pod{Starts: len(pod.Addresses) > 0}
 	st.found(pod.Finding)
+	if pod.Finding == nil || !slices.Contains(intended, pod.Finding.Fault) {
+		l.pods[i], st.Pod = pod, &Pod{Starts: len(pod.Addresses) > 0}
+	}
 }
 
 // reach has a pod try what it should reach, and ends it.

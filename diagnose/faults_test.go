@@ -85,6 +85,10 @@ func rows() []row {
 		{fault: "node-cordoned", find: func(*world) *diagnose.Finding {
 			return node(`{"conditions": [{"type": "Ready", "status": "True"}]}`, `{"unschedulable": true}`)
 		}},
+		{fault: "node-uninitialized", find: func(*world) *diagnose.Finding {
+			return node(`{"conditions": [{"type": "Ready", "status": "True"}]}`, `{"taints": [{"key": "node.cloudprovider.kubernetes.io/uninitialized"}]}`)
+		}},
+		{fault: "pods-untested", find: func(*world) *diagnose.Finding { return diagnose.Untested("calico") }},
 		{fault: "cni-broken", find: func(*world) *diagnose.Finding {
 			return diagnose.Start(`no pod starts here: failed to setup network for sandbox "ab12": plugin type="bridge" failed (add): ` +
 				`failed to set bridge addr: "cni0" already has an IP address different from 10.244.0.1/24`)

@@ -100,6 +100,11 @@ func OtherRelease() *Finding {
 	return found("other-release", "its muster-node is of another release than this muster: no pod was tried on it")
 }
 
+// Untested returns the finding for a node whose CNI plugin may refuse a test pod.
+func Untested(plugin string) *Finding {
+	return found("pods-untested", fmt.Sprintf("no pod was tried: the CNI plugin %s may serve only pods of the API, which test pods are not", plugin))
+}
+
 // Unmended is the finding that the reconciler cannot repair a host's network.
 func Unmended(errors []string) *Finding {
 	return found("network-changed", "part of the pods' network is wrong and could not be repaired", errors...)

@@ -114,8 +114,10 @@ func (n Node) Lost() *Finding {
 }
 
 // outOfService reports whether the node's machine was declared to be off (KEP-2268).
-func (n Node) outOfService() bool {
-	return slices.ContainsFunc(n.Spec.Taints, func(t struct{ Key, Effect string }) bool { return t.Key == "node.kubernetes.io/out-of-service" })
+func (n Node) outOfService() bool { return n.hasTaint("node.kubernetes.io/out-of-service") }
+
+func (n Node) hasTaint(key string) bool {
+	return slices.ContainsFunc(n.Spec.Taints, func(t struct{ Key, Effect string }) bool { return t.Key == key })
 }
 
 // Finding returns why a node gets no new pods, or nil.
@@ -136,6 +138,9 @@ func (n Node) Finding() *Finding {
 		if c.Type == "Ready" && c.Status != "True" {
 			return found(classify(c.Message, "kubelet-silent"), fmt.Sprintf("%s is not ready: %s", n.Metadata.Name, c.Message))
 		}
+	}
+	if n.hasTaint("node.cloudprovider.kubernetes.io/uninitialized") {
+		return found("node-uninitialized", n.Metadata.Name+" takes no pods until a cloud controller manager has initialized it")
 	}
 	if n.Spec.Unschedulable {
 		return found("node-cordoned", n.Metadata.Name+" is cordoned: new pods go to other nodes")

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/containernetworking/cni/libcni"
 	types "github.com/containernetworking/cni/pkg/types/100"
@@ -36,6 +37,21 @@ type config struct {
 }
 
 const configFile = "network.json"
+
+// foreignPlugin returns the CNI plugin that connects pods, unless it is known to connect one that the
+// API does not have. Calico's refuses such a pod, and Cilium's drops its packets.
+func foreignPlugin(conf cri.CNI) string {
+	for _, one := range conf.Networks {
+		list, err := libcni.ConfListFromBytes([]byte(one.Config.Source))
+		if err != nil || one.IFName == "lo" || len(list.Plugins) == 0 {
+			continue // join reports the error
+		}
+		if first := list.Plugins[0].Network.Type; !slices.Contains([]string{"bridge", "flannel", "ipvlan", "macvlan", "ptp"}, first) {
+			return first
+		}
+	}
+	return ""
+}
 
 // join connects a namespace to the pod network. It stores the configuration
 // before, because a killed process leaves an address allocated, which the next

@@ -53,12 +53,19 @@ func Start(ctx context.Context, h *host.Host, reserved connectivity.Reservation)
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	runtime := cri.New(h.Path(templates.ContainerdSocket))
+	status, err := runtime.Status(ctx)
+	if err != nil {
+		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod starts here: %v", err))}
+	}
+	if plugin := foreignPlugin(status.CNI); plugin != "" {
+		return nil, diagnose.Pod{Finding: diagnose.Untested(plugin)}
+	}
 	id := NewName()
 	if err := sandbox(ctx, runtime, id); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(err.Error())}
 	}
 	p := &Pod{host: h}
-	if err := p.connect(ctx, runtime, config{ID: id, Reserved: reserved}); err != nil {
+	if err := p.connect(ctx, status.CNI, config{ID: id, Reserved: reserved}); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod gets a network here: %v", errors.Join(err, p.Close(ctx))))}
 	}
 	return p, diagnose.Pod{Addresses: p.addresses}
@@ -81,11 +88,7 @@ func sandbox(ctx context.Context, runtime *cri.Client, name string) error {
 	return nil
 }
 
-func (p *Pod) connect(ctx context.Context, runtime *cri.Client, c config) error {
-	status, err := runtime.Status(ctx)
-	if err != nil {
-		return err
-	}
+func (p *Pod) connect(ctx context.Context, conf cri.CNI, c config) (err error) {
 	dir := p.host.Path(templates.TestPodsDir)
 	if err := sweep(ctx, dir); err != nil {
 		return fmt.Errorf("remove what an earlier test left: %w", err)
@@ -93,7 +96,7 @@ func (p *Pod) connect(ctx context.Context, runtime *cri.Client, c config) error 
 	if p.ns, err = newNamespace(); err != nil {
 		return err
 	}
-	if p.network, p.addresses, err = join(ctx, dir, c, p.ns, status.CNI); err != nil {
+	if p.network, p.addresses, err = join(ctx, dir, c, p.ns, conf); err != nil {
 		return err
 	}
 	for _, a := range p.addresses {

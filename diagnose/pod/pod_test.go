@@ -92,7 +92,7 @@ func newWorld(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(self, filepath.Join(w.plugins, "loop")); err != nil {
+	if err := os.Symlink(self, filepath.Join(w.plugins, "ptp")); err != nil {
 		t.Fatal(err)
 	}
 	// A socket's path has to be short.
@@ -100,7 +100,7 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(w.Host.Root) })
-	list := `{"cniVersion": "1.0.0", "name": "test", "plugins": [{"type": "loop"}]}`
+	list := `{"cniVersion": "1.0.0", "name": "test", "plugins": [{"type": "ptp"}]}`
 	cni, err := json.Marshal(map[string]any{"PluginDirs": []string{w.plugins}, "Networks": []any{
 		map[string]any{"IFName": "eth0", "Config": map[string]string{"Name": "test", "Source": list}},
 	}})
@@ -141,7 +141,7 @@ func TestPod(t *testing.T) {
 	w := newWorld(t)
 	// What a process left that was killed.
 	w.Write("/run/muster/test-pods/old/network.json", 0o600, `{"ID": "old", "Interface": "eth0", "PluginDirs": ["`+w.plugins+
-		`"], "Source": "{\"cniVersion\": \"1.0.0\", \"name\": \"test\", \"plugins\": [{\"type\": \"loop\"}]}"}`)
+		`"], "Source": "{\"cniVersion\": \"1.0.0\", \"name\": \"test\", \"plugins\": [{\"type\": \"ptp\"}]}"}`)
 	p, report := pod.Start(t.Context(), w.Host, "")
 	if p == nil || report.Finding != nil || len(report.Addresses) != 1 {
 		t.Fatalf("%+v", report.Finding)
@@ -177,5 +177,15 @@ func TestPodThatDoesNotStart(t *testing.T) {
 	w.runtime.Refuses = `failed to setup network for sandbox "x": plugin type="flannel" failed`
 	if p, report = pod.Start(t.Context(), w.Host, ""); p != nil || report.Finding == nil || report.Finding.Fault != "cni-broken" {
 		t.Errorf("%+v", report.Finding)
+	}
+}
+
+// Calico's plugin would look for the test pod in the API, and the node would seem broken.
+func TestPodOfAForeignNetwork(t *testing.T) {
+	w := newWorld(t)
+	w.runtime.CNI = strings.Replace(w.runtime.CNI, "ptp", "calico", 1)
+	p, report := pod.Start(t.Context(), w.Host, "")
+	if p != nil || report.Finding == nil || report.Finding.Fault != "pods-untested" || len(w.runtime.Started()) > 0 {
+		t.Errorf("%+v, after %d sandboxes", report.Finding, len(w.runtime.Started()))
 	}
 }
