@@ -6,8 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -21,6 +24,23 @@ func LostAddons(former, present inventory.Inventory) []string {
 		}
 	}
 	return lost
+}
+
+// addonsStart returns an error if a new cluster has add-ons, whose pods could not start before its
+// administrator has installed something.
+func (s State) addonsStart(inv inventory.Inventory) error {
+	missing := ""
+	switch {
+	case len(inv.Addons) == 0, slices.ContainsFunc(slices.Collect(maps.Values(s.Facts)), func(f facts.Facts) bool { return f.Cluster != "" }):
+		return nil
+	case inv.Network.InstalledLater():
+		missing = "the pod network"
+	case inv.Settings.CloudProvider == inventory.External:
+		missing = "the cloud controller manager"
+	default:
+		return nil
+	}
+	return fmt.Errorf("no pod of an add-on starts until you have installed %s: run `muster init` without `addons` and `loadBalancer`, install it, and add them by `muster apply`", missing)
 }
 
 // AddonVolumes returns the directories of the volumes that add-ons have from local-path, by node.

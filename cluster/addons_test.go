@@ -45,3 +45,22 @@ func TestBundleLacksAnAddon(t *testing.T) {
 		}
 	}
 }
+
+// The install would wait for their pods until its time is over.
+func TestAddonsOfANewCluster(t *testing.T) {
+	for missing, change := range map[string]func(*inventory.Inventory){
+		"the pod network":              func(inv *inventory.Inventory) { inv.Network.CNI = inventory.CustomCNI },
+		"the cloud controller manager": func(inv *inventory.Inventory) { inv.Settings.CloudProvider = inventory.External },
+	} {
+		s := newSim(t, stacked(1, 1)...)
+		s.Inventory.Addons = []inventory.Addon{{Name: "metrics-server"}}
+		change(&s.Inventory)
+		refused := func(have cluster.State) bool {
+			_, err := s.Plan(have, cluster.Converge{})
+			return err != nil && strings.Contains(err.Error(), "until you have installed "+missing)
+		}
+		if running, bare := refused(s.State), refused(cluster.State{}); running || !bare {
+			t.Errorf("without %s: refused for a running cluster: %t, for a new one: %t", missing, running, bare)
+		}
+	}
+}

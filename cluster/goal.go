@@ -106,7 +106,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(s.remaining(hosts)) == 0 {
 		return plan.Plan{}, s.Unreachable(hosts...)
 	}
-	if err := cmp.Or(s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), g.stoodDown(c, s)); err != nil {
+	if err := cmp.Or(s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
 		return plan.Plan{}, err
 	}
 	before := s

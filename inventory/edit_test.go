@@ -19,7 +19,7 @@ func TestSetAddon(t *testing.T) {
 
 # All machines.
 hosts:
-- {name: cp-1,  address: 192.0.2.1, roles: [control-plane, etcd]}   # rack 1`
+- {name: cp-1,  address: 192.0.2.1, roles: [control-plane, etcd, worker]}   # rack 1`
 	for name, c := range map[string]struct{ off, on string }{
 		"no entry": {"", "addons: [metrics-server]\n"},
 		"a list":   {"addons: [local-path] # for the database\n", "addons: [local-path, metrics-server] # for the database\n"},
@@ -44,7 +44,7 @@ hosts:
 }
 
 func TestSetAddonInOtherForms(t *testing.T) {
-	const head, hosts = "apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	const head, hosts = "apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}]\n"
 	for from, want := range map[string]string{
 		head + "addons: # none yet\n" + hosts:                      head + "addons: [metrics-server] # none yet\n" + hosts,
 		head + "addons: {}\n" + hosts:                              head + "addons: {metrics-server: {}}\n" + hosts,
@@ -64,7 +64,7 @@ func TestSetAddonInOtherForms(t *testing.T) {
 
 // The file of a cluster is changed, not the base file of all clusters.
 func TestSetAddonWithBaseFile(t *testing.T) {
-	const head, hosts = "apiVersion: muster/v1\nfrom: base.yaml\ncluster: demo\n", "# All machines.\nhosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	const head, hosts = "apiVersion: muster/v1\nfrom: base.yaml\ncluster: demo\n", "# All machines.\nhosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}]\n"
 	for name, c := range map[string]struct{ base, off, on, offAgain string }{
 		"a list in the base file":       {"addons: [local-path, logs]", "", "addons: [local-path, logs, metrics-server]\n", "addons: [local-path, logs]\n"},
 		"a mapping in the base file":    {"addons: {logs: {}}", "", "addons: {metrics-server: {}}\n", ""},
@@ -88,7 +88,7 @@ func TestSetAddonWithBaseFile(t *testing.T) {
 
 // With the default retention, the next apply would delete logs.
 func TestSetAddonKeepsOptions(t *testing.T) {
-	const head, hosts = "apiVersion: muster/v1\nfrom: base.yaml\ncluster: demo\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	const head, hosts = "apiVersion: muster/v1\nfrom: base.yaml\ncluster: demo\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}]\n"
 	for name, c := range map[string]struct{ base, on, off, onAgain string }{
 		"one line": {"", "addons: {logs: {retention: 365d}}\n", "addons: {logs: {retention: 365d, enabled: false}}\n", ""},
 		"lines": {
@@ -116,7 +116,7 @@ func TestSetAddonKeepsOptions(t *testing.T) {
 
 // A comment is not lost, and does not become an option of another add-on.
 func TestSetAddonKeepsComments(t *testing.T) {
-	const head, hosts = "apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\naddons:\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"
+	const head, hosts = "apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\naddons:\n", "hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}]\n"
 	const monitoring = "  monitoring:\n    retention: 7d\n"
 	for _, c := range []struct {
 		from, want string

@@ -32,8 +32,12 @@ func checkIngress(r *reader, f file) {
 		return
 	}
 	isHost := func(h hostText) bool { return f.inv.HasIngress(h.Host) }
-	if len(ingress.Options[catalogue.NodeSelector]) > 0 && !slices.ContainsFunc(f.hosts, isHost) && r.clean("hosts") {
+	switch {
+	case slices.ContainsFunc(f.hosts, isHost) || !r.clean("hosts"):
+	case len(ingress.Options[catalogue.NodeSelector]) > 0:
 		r.fault("addons.ingress.nodeSelector", "add them to the labels of hosts in this file", "no node has these labels")
+	default:
+		r.fault("addons", "give a host the role worker, or choose nodes by the option nodeSelector", "no worker without taints could run ingress")
 	}
 	// kube-proxy adds the addresses of all Services to a device of the host, and a host port is that of all
 	// addresses of the host.

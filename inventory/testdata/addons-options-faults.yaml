@@ -8,4 +8,4 @@ addons:
     defualt: maybe
   ingress: {nodeSelector: [edge, "a b=c"]}
 hosts:
-- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}
+- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}

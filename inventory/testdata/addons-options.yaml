@@ -6,4 +6,4 @@ addons:
   metrics-server:
   local-path: {directories: [/data/a, /data/b], default: false}
 hosts:
-- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}
+- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}
