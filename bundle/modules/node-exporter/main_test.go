@@ -101,11 +101,14 @@ muster_renewal_errors 2
 muster_renewal_timestamp_seconds 1.8e+09
 muster_service_running{service="flanneld"} 1
 muster_service_running{service="kube-scheduler"} 0
-muster_service_running{service="muster-shim"} 0
 muster_services_readable 1
 `
 	if got := exposed(t, host); got != want[1:] {
 		t.Errorf("got\n%s\nwant\n%s", got, want[1:])
+	}
+	write(t, host, "etc/systemd/system/multi-user.target.wants/muster-shim.service", "[Unit]")
+	if got := exposed(t, host); !strings.Contains(got, `muster_service_running{service="muster-shim"} 0`) {
+		t.Errorf("with the shim enabled: %s", got)
 	}
 	write(t, host, "run/muster/renewal.json", "{")
 	if got := exposed(t, host); !strings.Contains(got, "muster_services_readable 0\n") || !strings.Contains(got, "muster_reconciler_errors 1\n") {

@@ -69,7 +69,11 @@ func number(b bool) float64 {
 func (s services) daemons(to metrics) error {
 	var errs []error
 	for _, name := range daemons() {
-		if _, err := os.Lstat(s.path("etc/systemd/system", name+".service")); err != nil {
+		units := "etc/systemd/system"
+		if name == "muster-shim" { // with `shim: runc` it is disabled, and its file stays
+			units += "/multi-user.target.wants"
+		}
+		if _, err := os.Lstat(s.path(units, name+".service")); err != nil {
 			continue
 		}
 		events, err := os.ReadFile(s.path("sys/fs/cgroup/system.slice", name+".service/cgroup.events"))
