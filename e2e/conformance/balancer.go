@@ -103,7 +103,10 @@ func (b *balancer) follow(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.Join(<-ended, ignoreEnd(watch.Wait()))
 		case err := <-ended:
-			if exit := watch.Wait(); exit != nil { // kubectl failed, which is no end of a watch
+			switch exit := watch.Wait(); {
+			case ctx.Err() != nil:
+				return errors.Join(err, ignoreEnd(exit))
+			case exit != nil: // kubectl failed, which is no end of a watch
 				return fmt.Errorf("watch Services: %w: %s", exit, err.Error())
 			}
 			return fmt.Errorf("watch Services: %w", err)
