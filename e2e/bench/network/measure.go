@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-project/muster/cluster"
@@ -59,6 +57,10 @@ func measure(ctx context.Context, o options, services int, progress io.Writer) (
 	if err := createServices(ctx, c, services); err != nil {
 		return nil, fmt.Errorf("create Services: %w", err)
 	}
+	if err := await(ctx, func() error { return onWorkers(ctx, c, proxied(services)) }); err != nil {
+		return nil, fmt.Errorf("wait until the nodes have the Services: %w", err)
+	}
+	c.Logf("the nodes have %d Services", services)
 	for _, n := range networks() {
 		r := result{network: n.name, services: services}
 		if err := change(ctx, c, n, services); err != nil {
@@ -94,51 +96,40 @@ func change(ctx context.Context, c *labcluster.Cluster, n network, services int)
 	if err := client.CoreV1().Pods("kube-system").DeleteCollection(ctx, metav1.DeleteOptions{}, dns); err != nil {
 		return err
 	}
-	settled := fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d && ! ip -o link show type veth | grep -v 'mtu %d '", services, n.mtu)
-	_, err = backoff.Retry(ctx, func() ([]byte, error) {
-		for _, worker := range []string{"w-1", "w-2"} {
-			if _, err := c.Lab.Run(ctx, worker, settled); err != nil {
-				return nil, err
-			}
+	settled := fmt.Sprintf("%s && ! ip -o link show type veth | grep -v 'mtu %d '", proxied(services), n.mtu)
+	return await(ctx, func() error {
+		if err := onWorkers(ctx, c, settled); err != nil {
+			return err
 		}
 		pods, err := client.CoreV1().Pods("kube-system").List(ctx, dns)
 		if err == nil && (len(pods.Items) < 2 || slices.ContainsFunc(pods.Items, unready)) {
 			err = errors.New("CoreDNS is not ready")
 		}
-		return nil, err
-	}, backoff.WithBackOff(backoff.NewConstantBackOff(3*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
+		return err
+	})
+}
+
+// proxied returns a shell command that succeeds if IPVS has a number of virtual servers.
+func proxied(services int) string {
+	return fmt.Sprintf("test $(grep -c ^TCP /proc/net/ip_vs) -ge %d", services)
+}
+
+func onWorkers(ctx context.Context, c *labcluster.Cluster, command string) error {
+	for _, worker := range []string{"w-1", "w-2"} {
+		if _, err := c.Lab.Run(ctx, worker, command); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// await repeats a check until it succeeds, for ten minutes at most.
+func await(ctx context.Context, check func() error) error {
+	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, check() },
+		backoff.WithBackOff(backoff.NewConstantBackOff(3*time.Second)), backoff.WithMaxElapsedTime(10*time.Minute))
 	return err
 }
 
 func unready(p corev1.Pod) bool {
 	return p.DeletionTimestamp != nil || len(p.Status.ContainerStatuses) == 0 || !p.Status.ContainerStatuses[0].Ready
-}
-
-// createServices creates Services without selectors, each with one endpoint that does not exist.
-func createServices(ctx context.Context, c *labcluster.Cluster, count int) error {
-	client, err := c.Client()
-	if err != nil {
-		return err
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(16)
-	for i := range count {
-		group.Go(func() error {
-			meta := metav1.ObjectMeta{Name: fmt.Sprint("s-", i)}
-			service := &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}}
-			if _, err := client.CoreV1().Services("default").Create(ctx, service, metav1.CreateOptions{}); err != nil {
-				return err
-			}
-			meta.Labels = map[string]string{discoveryv1.LabelServiceName: meta.Name}
-			_, err := client.DiscoveryV1().EndpointSlices("default").Create(ctx, &discoveryv1.EndpointSlice{
-				ObjectMeta: meta, AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: new(int32(8080))}},
-				Endpoints: []discoveryv1.Endpoint{{Addresses: []string{fmt.Sprintf("10.244.%d.%d", 100+i/250, 1+i%250)}}},
-			}, metav1.CreateOptions{})
-			if (i+1)%1000 == 0 {
-				c.Logf("%d Services", i+1)
-			}
-			return err
-		})
-	}
-	return group.Wait()
 }
