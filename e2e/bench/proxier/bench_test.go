@@ -61,9 +61,10 @@ func TestAwait(t *testing.T) {
 	if _, err := await(t.Context(), time.Now(), func() (bool, error) { return false, broken }); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
+	begun := time.Now()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 5*time.Millisecond, errOver)
 	defer cancel()
-	if took, err := await(ctx, time.Now(), func() (bool, error) { return false, nil }); !errors.Is(err, errOver) || took < 5*time.Millisecond {
+	if took, err := await(ctx, begun, func() (bool, error) { return false, nil }); !errors.Is(err, errOver) || took < 5*time.Millisecond {
 		t.Errorf("%s, %v", took, err)
 	}
 }
