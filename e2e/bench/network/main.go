@@ -39,7 +39,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.SetOutput(errOut)
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each value is measured")
 	flags.IntVar(&o.services, "services", 10_000, "number of Services in the second cluster")
-	flags.DurationVar(&o.each, "time", time.Second, "how long each value is measured")
+	flags.DurationVar(&o.each, "time", 500*time.Millisecond, "how long each value is measured")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "network", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
