@@ -9,11 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
@@ -41,21 +41,22 @@ func createServices(ctx context.Context, c *labcluster.Cluster, count int) error
 		return err
 	}
 	defer etcd.Close() //nolint:errcheck // all is written
-	var puts []clientv3.Op
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(32)
 	for i := range count {
 		name := fmt.Sprint("s-", i)
 		address, endpoint := fmt.Sprintf("10.96.%d.%d", 100+i/250, 1+i%250), fmt.Sprintf("10.244.%d.%d", 100+i/250, 1+i%250)
-		puts = append(puts,
-			clientv3.OpPut("/registry/services/specs/default/"+name, fmt.Sprintf(serviceJSON, name, address)),
-			clientv3.OpPut("/registry/ipaddresses/"+address, fmt.Sprintf(addressJSON, name, address)),
-			clientv3.OpPut("/registry/endpointslices/default/"+name, fmt.Sprintf(sliceJSON, name, endpoint)))
-	}
-	for some := range slices.Chunk(puts, 120) { // etcd takes 128 in one transaction
-		if _, err := etcd.Txn(ctx).Then(some...).Commit(); err != nil {
+		// One revision has one object of each kind: a watch that is resumed skips the rest of a revision.
+		group.Go(func() error {
+			_, err := etcd.Txn(ctx).Then(
+				clientv3.OpPut("/registry/services/specs/default/"+name, fmt.Sprintf(serviceJSON, name, address)),
+				clientv3.OpPut("/registry/ipaddresses/"+address, fmt.Sprintf(addressJSON, name, address)),
+				clientv3.OpPut("/registry/endpointslices/default/"+name, fmt.Sprintf(sliceJSON, name, endpoint)),
+			).Commit()
 			return err
-		}
+		})
 	}
-	return nil
+	return group.Wait()
 }
 
 // connectEtcd connects to the member on cp-1 as the API server does.
