@@ -82,7 +82,7 @@ func keepsNetworks(has, wants inventory.Network, place string) error {
 		pods = has.Pods
 	}
 	cni := wants.CNI
-	if has.CNI == inventory.Flannel && cni == inventory.UnderlayCNI { // which adds to it
+	if inventory.CanChangeCNI(has.CNI, cni) {
 		cni = has.CNI
 	}
 	for _, part := range []struct {

@@ -108,6 +108,10 @@ func manifest(text []byte) (problem, hint string) {
 	return "", ""
 }
 
+// CanChangeCNI reports whether a running cluster can change from one value of Network.CNI to another:
+// underlay only adds to flannel.
+func CanChangeCNI(from, to string) bool { return from == Flannel && to == UnderlayCNI }
+
 // InstalledLater reports whether the administrator installs the pod network after muster has
 // finished. Nodes are not Ready until then.
 func (n Network) InstalledLater() bool { return n.CNI == CustomCNI && len(n.Manifests) == 0 }

@@ -61,7 +61,7 @@ func follows(s subject, had, want string) bool {
 	case "address": // of a worker, which no other host has in its configuration: DHCP may change it
 		return !h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
 	case "cni":
-		return had == "cni: "+inventory.Flannel && want == "cni: "+inventory.UnderlayCNI
+		return inventory.CanChangeCNI(strings.TrimPrefix(had, "cni: "), strings.TrimPrefix(want, "cni: "))
 	case "control plane", "etcd":
 		// One host has to keep the role: new ones copy its keys and database.
 		return slices.ContainsFunc(hosts(had), func(name string) bool { return slices.Contains(hosts(want), name) })

@@ -93,6 +93,12 @@ func getNode(ctx context.Context, h *host.Host, as host.Credentials, name string
 	return n, getObject(ctx, h, as, nodePath(name), &n)
 }
 
+func listNodes(ctx context.Context, h *host.Host, as host.Credentials) ([]node, error) {
+	var list struct{ Items []node }
+	err := getObject(ctx, h, as, "/api/v1/nodes", &list)
+	return list.Items, err
+}
+
 // getObject reads an object of the API.
 func getObject(ctx context.Context, h *host.Host, as host.Credentials, path string, into any) error {
 	body, err := h.API.Call(ctx, as, host.Call{Method: http.MethodGet, Path: path})

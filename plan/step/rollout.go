@@ -97,7 +97,6 @@ func (r Rollout) stalls(ctx context.Context, h *host.Host) (bool, error) {
 	if !r.DaemonSet {
 		return false, nil
 	}
-	var list struct{ Items []node }
-	err := getObject(ctx, h, r.As, "/api/v1/nodes", &list)
-	return slices.ContainsFunc(list.Items, func(n node) bool { return !n.ready() }), err
+	nodes, err := listNodes(ctx, h, r.As)
+	return slices.ContainsFunc(nodes, func(n node) bool { return !n.ready() }), err
 }

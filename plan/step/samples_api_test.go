@@ -98,7 +98,7 @@ func apiSamples() []sample {
 				return step.Rollout{As: admin, Namespace: "metallb-system", Name: "speaker", DaemonSet: true, Min: 1, Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
-				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":1,"updatedNumberScheduled":1,"numberAvailable":1}}`)
+				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":3,"updatedNumberScheduled":3,"numberAvailable":1}}`)
 			},
 			silence: func(w world) { w.API.Put(daemonSetPath, `{"status":`) },
 		},

@@ -103,12 +103,12 @@ func (r drainer) namespace(ctx context.Context, name string) ([]eviction.Pod, er
 
 // noPlace returns why the node's pods could not start elsewhere, or "" if they can.
 func (r drainer) noPlace(ctx context.Context) string {
-	var list struct{ Items []node }
-	if err := getObject(ctx, r.host, r.As, "/api/v1/nodes", &list); err != nil {
+	nodes, err := listNodes(ctx, r.host, r.As)
+	if err != nil {
 		return fmt.Sprintf("the nodes that could take the pods of %s cannot be listed: %v", r.Node, err)
 	}
 	why := "no other node takes the pods of " + r.Node
-	for _, n := range list.Items {
+	for _, n := range nodes {
 		switch {
 		case n.Metadata.Name == r.Node:
 		case n.takesPods():
