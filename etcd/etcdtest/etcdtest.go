@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package etcdtest makes configurations of members that can really run, on
-// loopback and with certificates of their own, for tests.
+// loopback and with certificates of their own, for tests. It also fills members of lab machines.
 package etcdtest
 
 import (

@@ -8,15 +8,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/etcd/etcdtest"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -33,34 +27,29 @@ const (
 )
 
 // createServices writes Services into etcd, each with one endpoint that does not exist. Through the
-// API 10,000 take 45 minutes here: for each new address the API server counts all others twice
+// API each takes longer than the one before: for a new address the API server counts all others twice
 // (pkg/registry/core/service/ipallocator/ipallocator.go, createIPAddress).
 func createServices(ctx context.Context, c *labcluster.Cluster, count int) error {
-	etcd, err := connectEtcd(ctx, c)
+	config, err := etcdCredentials(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer etcd.Close() //nolint:errcheck // all is written
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(32)
+	var transactions []map[string]string
 	for i := range count {
 		name := fmt.Sprint("s-", i)
 		address, endpoint := fmt.Sprintf("10.96.%d.%d", 100+i/250, 1+i%250), fmt.Sprintf("10.244.%d.%d", 100+i/250, 1+i%250)
 		// One revision has one object of each kind: a watch that is resumed skips the rest of a revision.
-		group.Go(func() error {
-			_, err := etcd.Txn(ctx).Then(
-				clientv3.OpPut("/registry/services/specs/default/"+name, fmt.Sprintf(serviceJSON, name, address)),
-				clientv3.OpPut("/registry/ipaddresses/"+address, fmt.Sprintf(addressJSON, name, address)),
-				clientv3.OpPut("/registry/endpointslices/default/"+name, fmt.Sprintf(sliceJSON, name, endpoint)),
-			).Commit()
-			return err
+		transactions = append(transactions, map[string]string{
+			"/registry/services/specs/default/" + name: fmt.Sprintf(serviceJSON, name, address),
+			"/registry/ipaddresses/" + address:         fmt.Sprintf(addressJSON, name, address),
+			"/registry/endpointslices/default/" + name: fmt.Sprintf(sliceJSON, name, endpoint),
 		})
 	}
-	return group.Wait()
+	return etcdtest.Remote{Address: "10.77.0.11:2379", TLS: config, Dial: c.Lab.Dial}.Write(ctx, transactions)
 }
 
-// connectEtcd connects to the member on cp-1 as the API server does.
-func connectEtcd(ctx context.Context, c *labcluster.Cluster) (*clientv3.Client, error) {
+// etcdCredentials returns those of the API server on cp-1.
+func etcdCredentials(ctx context.Context, c *labcluster.Cluster) (*tls.Config, error) {
 	ca, noCA := c.Lab.Run(ctx, "cp-1", "cat "+templates.PKIDir+"/etcd/ca.crt")
 	both, noKey := c.Lab.Run(ctx, "cp-1", "cat "+templates.PKIDir+"/apiserver-etcd-client.crt "+templates.PKIDir+"/apiserver-etcd-client.key")
 	pair, noPair := tls.X509KeyPair([]byte(both), []byte(both))
@@ -69,10 +58,5 @@ func connectEtcd(ctx context.Context, c *labcluster.Cluster) (*clientv3.Client, 
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ca))
-	dial := func(ctx context.Context, address string) (net.Conn, error) { return c.Lab.Dial(ctx, address) }
-	return clientv3.New(clientv3.Config{
-		Context: ctx, Endpoints: []string{"https://10.77.0.11:2379"}, DialTimeout: time.Minute, Logger: zap.NewNop(),
-		TLS:         &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS13},
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
-	})
+	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS13}, nil
 }
