@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/agent/records"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -35,6 +36,7 @@ type Agent struct {
 	held    lockState
 	removed remover // of the current step of a reset
 	try     try
+	records records.Recorder
 }
 
 var _ protocol.Handler = (*Agent)(nil)
@@ -53,7 +55,12 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpLock:
 		return a.takeLock(ctx, r.Operator, w)
 	case protocol.OpApply:
+		if r.Run != nil && r.Task != nil && !r.Check {
+			return a.Execute(ctx, *r.Run, *r.Task, r.Steps, w.Event)
+		}
 		return a.Apply(ctx, r.Steps, r.Check, w.Event)
+	case protocol.OpHistory, protocol.OpRunEnd:
+		return a.history(r, w)
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)
@@ -109,8 +116,13 @@ func (a *Agent) Apply(ctx context.Context, steps step.List, check bool, emit fun
 	if check {
 		return a.check(ctx, steps, emit)
 	}
+	return a.execute(ctx, steps, nil, emit)
+}
+
+// execute executes steps, and records their changes unless task is nil.
+func (a *Agent) execute(ctx context.Context, steps step.List, task *records.Task, emit func(any) error) error {
 	for i, s := range steps {
-		e := applier{agent: a, index: i, emit: emit}
+		e := applier{agent: a, index: i, task: task, emit: emit}
 		err := e.one(ctx, s)
 		if err != nil {
 			return err
@@ -172,6 +184,7 @@ func (a *Agent) preview(ctx context.Context, s step.Step, planned []step.Touch) 
 type applier struct {
 	agent *Agent
 	index int
+	task  *records.Task
 	emit  func(any) error
 	start time.Time
 }
@@ -200,6 +213,9 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.agent.Journal.Intend(ctx, e.agent.Host, e.agent.kernel(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 	}
+	if err := e.task.Change(s); err != nil {
+		return e.fail(ctx, s, fmt.Errorf("record the run: %w", err))
+	}
 	if err := e.do(ctx, s); err != nil {
 		return e.fail(ctx, s, err)
 	}
@@ -214,6 +230,9 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 	if err := e.report(s, step.Started, nil); err != nil {
 		return err
+	}
+	if _, last := s.(step.RemoveMuster); !done && !last {
+		_ = e.task.Change(s) // a host with a full disk can be reset, too
 	}
 	left, err := e.agent.undo(ctx, s)
 	if err != nil {

@@ -37,6 +37,8 @@ type Cluster struct {
 	// BackupKey is the public key to which backups are encrypted if neither the inventory
 	// nor a control plane has one. Without any there are no backups.
 	BackupKey string
+	// Command is what the operator has entered, without secrets, for the records of runs.
+	Command string
 }
 
 // Names returns the names of all hosts of the inventory.
@@ -68,13 +70,16 @@ func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error)
 // Run executes a plan and passes what happens to events, one call at a time, unless
 // that is nil. It connects to all hosts of the plan first: with one that cannot be
 // reached the error is ErrNothingChanged. When ctx ends, hosts may still be in the
-// middle of a step; see End.
+// middle of a step; see End. Hosts keep a record of the run; see History.
 func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event)) (plan.Report, error) {
 	if err := c.Pool.Connect(ctx, p.Hosts()); err != nil {
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
 	}
-	runner := plan.Runner{Agent: c.Pool.Agent, Events: events}
-	return runner.Run(ctx, p)
+	record := c.newRecord(p, events)
+	runner := plan.Runner{Agent: c.Pool.Recording(record.run), Events: record.event}
+	report, err := runner.Run(ctx, p)
+	c.endRecord(ctx, record, p, err)
+	return report, err
 }
 
 // End disconnects the hosts after a run was interrupted, and waits until each has

@@ -50,7 +50,11 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	if err := c.Validate(g); err != nil {
 		return plan.Plan{}, err
 	}
-	return g.plan(c, s)
+	p, err := g.plan(c, s)
+	if len(p.Tasks) > 0 {
+		p.Goal = goalName(s, g, p)
+	}
+	return p, err
 }
 
 // phases is what a phase plans from, if the named hosts join.

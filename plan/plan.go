@@ -18,11 +18,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
 )
 
 // ID names a task: host/phase or host/phase/part.
-type ID string
+type ID = history.TaskID
 
 // Task is a list of steps that are executed in order on one host.
 type Task struct {
@@ -65,6 +66,9 @@ type Plan struct {
 	Tasks   []Task
 	// LeftOut are hosts that the plan lacks tasks for, sorted; see Without.
 	LeftOut []string `json:",omitempty"`
+	// Goal names what the plan achieves, and Undoes are the runs that it undoes. Both are for the record of its run.
+	Goal   string   `json:",omitempty"`
+	Undoes []string `json:",omitempty"`
 }
 
 // Only returns the plan with the tasks for which keep returns true. Needs for other

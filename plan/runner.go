@@ -20,6 +20,12 @@ type Agent interface {
 	Apply(ctx context.Context, steps step.List, check bool, each func(step.Event)) error
 }
 
+// Recorder is an Agent that keeps a record of the tasks that it executes.
+type Recorder interface {
+	// Execute is Apply for the steps of a task, without check.
+	Execute(ctx context.Context, t Task, each func(step.Event)) error
+}
+
 // Runner executes a plan. Tasks run at the same time, each as soon as the tasks that it
 // needs have succeeded and its lane has a free slot.
 type Runner struct {
@@ -146,7 +152,7 @@ func (r *run) apply(ctx context.Context, s *state) error {
 		return &Error{Host: t.Host, Phase: t.Phase, Cause: err}
 	}
 	var failed *Error
-	err = agent.Apply(ctx, t.Steps, r.runner.Check, func(e step.Event) {
+	each := func(e step.Event) {
 		if !waits(t, e.Index) {
 			s.counts[e.State]++
 		}
@@ -157,7 +163,12 @@ func (r *run) apply(ctx context.Context, s *state) error {
 			failed = &Error{Host: t.Host, Phase: t.Phase, Step: e.Text, Cause: errors.New(e.Cause), Evidence: e.Evidence, Remedy: e.Remedy}
 		}
 		r.emit(Event{Kind: StepReported, Task: t, Step: e})
-	})
+	}
+	if recorder, records := agent.(Recorder); records && !r.runner.Check {
+		err = recorder.Execute(ctx, t, each)
+	} else {
+		err = agent.Apply(ctx, t.Steps, r.runner.Check, each)
+	}
 	if failed != nil {
 		return failed
 	}

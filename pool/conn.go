@@ -189,13 +189,22 @@ func (c *Conn) greet(ctx context.Context) error {
 // Apply executes or checks steps on the host; see plan.Agent. The host may request what
 // the steps need only if it executes them, not for a check.
 func (c *Conn) Apply(ctx context.Context, steps step.List, check bool, each func(step.Event)) error {
-	if !check && slices.ContainsFunc(steps, reboots) {
-		return c.applyRebooting(ctx, steps, each)
-	}
-	return c.apply(ctx, steps, check, each)
+	return c.send(ctx, protocol.Request{Op: protocol.OpApply, Steps: steps, Check: check}, each)
 }
 
-func (c *Conn) apply(ctx context.Context, steps step.List, check bool, each func(step.Event)) error {
+// send makes a call of protocol.OpApply.
+func (c *Conn) send(ctx context.Context, r protocol.Request, each func(step.Event)) error {
+	if !r.Check && slices.ContainsFunc(r.Steps, reboots) {
+		return c.applyRebooting(ctx, r, each)
+	}
+	return c.apply(ctx, r, each)
+}
+
+func (c *Conn) apply(ctx context.Context, r protocol.Request, each func(step.Event)) error {
+	steps, check := r.Steps, r.Check
+	if r.Task != nil {
+		r.Task.Begin = time.Since(r.Run.Begun).Seconds() // by the operator's clock, as those of hosts differ
+	}
 	if !check {
 		c.allowed.add(steps)
 	}
@@ -208,7 +217,7 @@ func (c *Conn) apply(ctx context.Context, steps step.List, check bool, each func
 			limit = max(limit, resetTimeout)
 		}
 	}
-	return c.listen(ctx, limit, protocol.Request{Op: protocol.OpApply, Steps: steps, Check: check}, each)
+	return c.listen(ctx, limit, r, each)
 }
 
 // Handle answers a request of the host's muster-node.

@@ -204,6 +204,10 @@ func (e *HostError) Unwrap() error { return e.Err }
 // Agent is Host with the result type that plan.Runner needs. After a host was rebooted, it also
 // replaces lost connections: others may have been reached through that host.
 func (p *Pool) Agent(ctx context.Context, name string) (plan.Agent, error) {
+	return p.current(ctx, name)
+}
+
+func (p *Pool) current(ctx context.Context, name string) (*Conn, error) {
 	if p.rebooted.Load() {
 		p.forgetLost(name)
 	}

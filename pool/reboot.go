@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote/ssh"
@@ -28,11 +29,11 @@ func reboots(s step.Step) bool {
 
 // applyRebooting executes a step.Reboot: it repeats the step, each time over a new connection, until
 // the host was started again. A host that is still shutting down may accept one more connection.
-func (c *Conn) applyRebooting(ctx context.Context, steps step.List, each func(step.Event)) error {
+func (c *Conn) applyRebooting(ctx context.Context, r protocol.Request, each func(step.Event)) error {
 	rebooting := false
 	for conn := c; ; {
 		begun, failed := false, false
-		err := conn.apply(ctx, steps, false, func(e step.Event) {
+		err := conn.apply(ctx, r, func(e step.Event) {
 			begun, failed = begun || e.State == step.Started, failed || e.State == step.Failed
 			if begun && e.State == step.Changed {
 				return // it is only shutting down
@@ -49,7 +50,7 @@ func (c *Conn) applyRebooting(ctx context.Context, steps step.List, each func(st
 		}
 		c.pool.rebooted.Store(true)
 		waiting := func(waitsFor string) {
-			each(step.Event{Text: steps[0].String(), State: step.Waiting, Cause: waitsFor})
+			each(step.Event{Text: r.Steps[0].String(), State: step.Waiting, Cause: waitsFor})
 		}
 		waiting("it is shutting down")
 		if conn, err = conn.returned(ctx, waiting); err != nil {

@@ -27,12 +27,13 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
 )
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 16
+const Version = 17
 
 // Op names a call.
 type Op string
@@ -41,7 +42,7 @@ type Op string
 const (
 	OpHello    Op = "hello"     // Request.Operator -> Hello
 	OpFacts    Op = "facts"     // Request.Ports (of the other members of etcd) -> facts.Facts
-	OpApply    Op = "apply"     // Request.Steps, Check -> Event…
+	OpApply    Op = "apply"     // Request.Steps, and Check or, for a record, Run and Task -> Event…
 	OpSnapshot Op = "snapshot"  // -> []string, sorted
 	OpLock     Op = "lock"      // Request.Operator -> Event… while it waits; held until the session ends
 	OpListen   Op = "listen"    // Request.Ports, Data (a password) -> Listening; open until the call ends
@@ -62,6 +63,13 @@ const (
 	OpService   Op = "service" // Request.Service -> service.Seen, from the host and from a pod that exists meanwhile
 )
 
+// Calls from muster to muster-node about the records of runs.
+const (
+	OpRunEnd Op = "run-end" // Request.Run, with its outcome; Keep -> Ack
+	// Request.Name (the ID of a run; empty is all), Count (bytes that tasks may have) -> []history.Run, newest first
+	OpHistory Op = "history"
+)
+
 // Calls that both sides make: muster-node sends them to muster, which forwards those about
 // CAs to the muster-node of a host that has the CA keys.
 const (
@@ -79,6 +87,9 @@ type Request struct {
 	Operator    string                   `json:",omitempty"`
 	Steps       step.List                `json:",omitempty"`
 	Check       bool                     `json:",omitempty"`
+	Run         *history.Run             `json:",omitempty"`
+	Task        *history.Task            `json:",omitempty"`
+	Keep        bool                     `json:",omitempty"` // the record, although nothing was changed on the host
 	Name        string                   `json:",omitempty"`
 	Certificate *pki.Request             `json:",omitempty"`
 	Data        []byte                   `json:",omitempty"`

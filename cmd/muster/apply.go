@@ -246,6 +246,7 @@ func (s *session) run(ctx context.Context, p plan.Plan, more ...func(plan.Event)
 	if err := s.Pool.Connect(ctx, p.Hosts()); err != nil {
 		return plan.Report{}, untouched(err)
 	}
+	s.Command = commandOf(ctx)
 	progress := newProgress(ctx, s.streams, p, s.begun)
 	defer progress.stop()
 	if s.follow != nil {

@@ -229,7 +229,7 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 		return w.Value(protocol.Ack{})
 	case protocol.OpMeasure:
 		return w.Value(n.measure(r.Loads))
-	case protocol.OpPodEnd:
+	case protocol.OpPodEnd, protocol.OpRunEnd:
 		return w.Value(protocol.Ack{})
 	case protocol.OpGet:
 		if n.objects == nil {

@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "upgrade/apiuse"},
 	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "cmd/muster-proxier", "cmd/containerd-shim-muster-v2", "deploy", "release"},
 	{"bundle/build", "plan/step", "lab", "cmd/muster-etcd", "balancer", "underlay"},
-	{"diagnose", "internal/prerequisites", "services"},
+	{"diagnose", "internal/prerequisites", "services", "plan/history"},
 	{"facts", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
 	{"phases", "cmd/muster-node"},

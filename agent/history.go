@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/agent/records"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Execute is Apply for a task of a run, which it records.
+func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, steps step.List, emit func(any) error) error {
+	task, err := a.records.Begin(a.Host, run, t)
+	if err != nil {
+		return fmt.Errorf("record the run: %w", err)
+	}
+	cause := ""
+	err = a.execute(ctx, steps, task, func(v any) error {
+		if e, ok := v.(step.Event); ok && e.State == step.Failed && ctx.Err() == nil {
+			cause = records.Describe(steps[e.Index]) + ": " + e.Cause
+		}
+		return emit(v)
+	})
+	if err == nil || cause != "" { // otherwise it was interrupted, and stays unfinished
+		task.End(cause)
+	}
+	return err
+}
+
+// history answers the calls about records of runs.
+func (a *Agent) history(r protocol.Request, w *protocol.Writer) error {
+	switch {
+	case r.Op == protocol.OpHistory:
+		runs, err := records.Read(a.Host, r.Name, r.Count)
+		return answer(w, runs, err)
+	case r.Run == nil:
+		return errors.New("the request names no run")
+	}
+	return answer(w, protocol.Ack{}, a.records.End(a.Host, *r.Run, r.Keep))
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/version"
+)
+
+// History returns the runs that have changed the cluster, newest first, from the records of all hosts that answer.
+// The error, beside the runs, joins one *pool.HostError for each host that does not. In large clusters older runs
+// are Shortened; see Record.
+func (c *Cluster) History(ctx context.Context) ([]history.Run, error) { return c.Record(ctx, "") }
+
+// Record is History for the run with the given ID, with all of its tasks. It returns no run if no host has it.
+func (c *Cluster) Record(ctx context.Context, id string) ([]history.Run, error) {
+	byHost, err := c.Pool.History(ctx, c.Names(), id)
+	return history.Merge(byHost), err
+}
+
+// record follows a run, for its end.
+type record struct {
+	run     history.Run
+	next    func(plan.Event) // may be nil
+	changed bool             // a step has begun to change a host
+	failed  map[string]bool  // hosts
+}
+
+func (c *Cluster) newRecord(p plan.Plan, next func(plan.Event)) *record {
+	begun := time.Now()
+	return &record{next: next, failed: make(map[string]bool), run: history.Run{
+		ID: history.NewID(begun), Operator: pool.Name(), Command: c.Command, Version: version.Version, Begun: begun,
+		Outcome: history.Unfinished, Goal: p.Goal, Undoes: p.Undoes,
+	}}
+}
+
+func (r *record) event(e plan.Event) {
+	r.changed = r.changed || e.Step.State == step.Started
+	if e.Err != nil {
+		r.failed[e.Task.Host] = true
+	}
+	if r.next != nil {
+		r.next(e)
+	}
+}
+
+// endRecord sends the outcome of a run, unless it was interrupted. Control planes record each run that has changed
+// something, so that it is known when its hosts have left or do not answer.
+func (c *Cluster) endRecord(ctx context.Context, r *record, p plan.Plan, failure error) {
+	if ctx.Err() != nil || failure != nil && !r.changed {
+		return
+	}
+	r.run.Outcome, r.run.Seconds = history.Succeeded, time.Since(r.run.Begun).Round(time.Millisecond).Seconds()
+	if failure != nil {
+		r.run.Outcome = history.Failed
+	}
+	err := c.Pool.EndRun(ctx, r.run, union(p.Hosts(), c.ControlPlanes()), func(name string) bool {
+		h, _ := c.Inventory.Host(name)
+		return r.changed && (r.failed[name] || h.Has(inventory.ControlPlane))
+	})
+	if logf := c.Pool.SSH.Logf; err != nil && logf != nil {
+		logf("warning: the outcome of run %s was not recorded: %v", r.run.ID, err)
+	}
+}
+
+// Names of goals for Converge. Those of the others are the names of their types.
+const (
+	goalApply   = "Apply"
+	goalInstall = "Install"
+	goalJoin    = "Join"
+	goalAccept  = "AcceptUpgrade"
+)
+
+// goalName returns plan.Plan.Goal.
+func goalName(s State, g Goal, p plan.Plan) string {
+	converge, is := g.(Converge)
+	switch {
+	case !is:
+		return reflect.TypeOf(g).Name()
+	case converge.Restored:
+		return "Restore"
+	case converge.StartStopped:
+		return "EndStandby"
+	case converge.accepts(s):
+		return goalAccept
+	case !s.New(p.Hosts()):
+		return goalApply
+	}
+	for _, f := range s.Facts {
+		if f.Served {
+			return goalJoin
+		}
+	}
+	return goalInstall
+}

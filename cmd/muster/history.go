@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/pool"
+)
+
+// commandKey is the key of the command line in a context.
+type commandKey struct{}
+
+// noteCommand adds the command line to the command's context, for the records of runs. It leaves out what may
+// be secret: the values of flags, and all that follows "--".
+func noteCommand(cmd *cobra.Command, args []string) {
+	var rest []string
+	if dash := cmd.ArgsLenAtDash(); dash >= 0 {
+		args, rest = args[:dash], []string{"-- ..."}
+	}
+	const most = 10
+	if len(args) > most {
+		args = append(args[:most:most], "...")
+	}
+	words := append([]string{cmd.CommandPath()}, args...)
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		switch {
+		case slices.Contains([]string{"file", "bundle", "output"}, f.Name):
+		case f.Value.Type() == "bool" && f.Value.String() == "true":
+			words = append(words, "--"+f.Name)
+		default:
+			words = append(words, "--"+f.Name+"=...")
+		}
+	})
+	cmd.SetContext(context.WithValue(cmd.Context(), commandKey{}, strings.Join(append(words, rest...), " ")))
+}
+
+func commandOf(ctx context.Context) string {
+	command, _ := ctx.Value(commandKey{}).(string)
+	return mask.Text(command)
+}
+
+// historyJSON is what `muster history -o json` prints.
+type historyJSON struct {
+	Schema  string        `json:"schema"`
+	Runs    []history.Run `json:"runs"`    // newest first
+	LeftOut []string      `json:"leftOut"` // hosts whose records could not be read
+}
+
+func newHistoryCommand(s streams) *cobra.Command {
+	var flags clusterFlags
+	var output string
+	cmd := &cobra.Command{
+		Use:   "history [RUN]",
+		Short: "List who changed the cluster when, or show what one run did",
+		Long: "Lists the runs that have changed the cluster, newest first, from the records on all hosts. With the ID of a run, or `last`, it shows " +
+			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then.",
+		SuggestFor: []string{"audit", "log", "runs"},
+		Args:       cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := flags.openWith(s, false, "", flags.openAnyBundle)
+			if err != nil {
+				return err
+			}
+			defer c.close()
+			c.Pool.Guest = true
+			return c.history(cmd.Context(), strings.Join(args, ""), output)
+		},
+	}
+	flags.add(cmd)
+	addOutput(cmd, &output)
+	return cmd
+}
+
+// history prints all runs, or the one with the given ID.
+func (s *session) history(ctx context.Context, id, output string) error {
+	runs, unread := s.records(ctx, id)
+	report := historyJSON{Schema: "muster/history/v1", Runs: runs, LeftOut: []string{}}
+	for _, e := range flatten(unread) {
+		if failed := new(pool.HostError); errors.As(e, &failed) {
+			report.LeftOut = append(report.LeftOut, failed.Host)
+		}
+	}
+	if len(report.LeftOut) == len(s.Names()) || ctx.Err() != nil {
+		return unread
+	}
+	var partial error
+	if unread != nil {
+		for _, e := range flatten(unread) {
+			s.warn(e.Error())
+		}
+		partial = &unreadError{report.LeftOut}
+	}
+	text := printRuns
+	if id != "" {
+		if len(runs) == 0 {
+			return errors.Join(fmt.Errorf("no host has a record of the run %q: `muster history` lists the runs", id), partial)
+		}
+		text = printRun
+	}
+	return errors.Join(printAs(s.out, output, report, text), partial)
+}
+
+func (s *session) records(ctx context.Context, id string) ([]history.Run, error) {
+	defer s.logPending()()
+	if id == "last" {
+		runs, err := s.History(ctx)
+		if len(runs) == 0 {
+			return runs, err
+		}
+		id = runs[0].ID
+	}
+	return s.Record(ctx, id)
+}
+
+// unreadError names hosts whose records are missing.
+type unreadError struct{ hosts []string }
+
+func (e *unreadError) Error() string {
+	return "the records of " + cluster.ShortList(e.hosts) + " could not be read: runs and changes may be missing"
+}
+
+// ExitCode is that of hosts that were left out.
+func (e *unreadError) ExitCode() int { return exitPartial }
+
+func printRuns(out io.Writer, h historyJSON) error {
+	var text strings.Builder
+	for _, r := range h.Runs {
+		fmt.Fprintln(&text, describeRun(r))
+	}
+	if len(h.Runs) == 0 {
+		fmt.Fprintln(&text, "No host has a record of a run.")
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+// describeRun returns two lines about a run.
+func describeRun(r history.Run) string {
+	changes := "no change"
+	if r.Changed > 0 {
+		changes = plural(r.Changed, "change") + " on " + cluster.ShortList(r.Hosts)
+	}
+	took := time.Duration(r.Seconds * float64(time.Second)).Round(100 * time.Millisecond)
+	return fmt.Sprintf("%s  %-10s  %s\n  %s by %s, %s: %s", r.ID, r.Outcome, r.Command, r.Begun.UTC().Format("2006-01-02 15:04"), r.Operator, took, changes)
+}
+
+func printRun(out io.Writer, h historyJSON) error {
+	r := h.Runs[0]
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s\n  muster %s\n", describeRun(r), r.Version)
+	if len(r.Undoes) > 0 {
+		fmt.Fprintf(&text, "  undoes %s\n", strings.Join(r.Undoes, ", "))
+	}
+	for _, t := range r.Tasks {
+		if len(t.Changes) == 0 && t.Error == "" && !t.Unfinished {
+			continue
+		}
+		fmt.Fprintf(&text, "%s, from %.1fs to %.1fs\n", t.ID, t.Begin, t.Begin+t.Seconds)
+		for _, change := range t.Changes {
+			fmt.Fprintln(&text, "  +", change)
+		}
+		if t.Error != "" {
+			fmt.Fprintln(&text, "  failed:", t.Error)
+		}
+		if t.Unfinished {
+			fmt.Fprintln(&text, "  unfinished")
+		}
+	}
+	if r.Shortened {
+		fmt.Fprintln(&text, "The record lacks tasks, as it has reached its limit of size.")
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
