@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/templates"
 )
 
 // Ports are what firewalls have to let through; it is what `muster ports -o json` prints.
@@ -95,7 +96,7 @@ func openings(inv inventory.Inventory) []opening {
 	if inv.Network.Encapsulation != inventory.Always && inv.Network.Backend != inventory.WireGuard && len(nodes.hosts) > 1 {
 		all = append(all, opening{nodes, nodes, "any", "", "packets between pods, with their own addresses"})
 	}
-	all = slices.Concat(all, sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
+	all = slices.Concat(all, shareOpenings(inv), sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
 	first, last := inv.Settings.NodePorts()
 	nodePorts := fmt.Sprintf("%d-%d", first, last)
 	return append(all,
@@ -139,6 +140,15 @@ func ingressOpenings(inv inventory.Inventory) []opening {
 		all = append(all, opening{group{name: "clients of Services"}, nodes, "tcp", strconv.Itoa(port), "ingress"})
 	}
 	return all
+}
+
+// shareOpenings returns the rule for hosts that serve each other the bundle. Runs succeed without it.
+func shareOpenings(inv inventory.Inventory) []opening {
+	if !inv.SharesBundle() || len(inv.Hosts) < 2 {
+		return nil
+	}
+	all := group{"all hosts", inv.Hosts}
+	return []opening{{all, all, "tcp", strconv.Itoa(templates.SharePort), "the bundle, during runs (optional)"}}
 }
 
 // sshOpenings returns a rule for each port on which hosts have SSH.

@@ -169,6 +169,8 @@ func (r *reader) file(root *yaml.Node) file {
 				}
 			})
 		},
+		"shareBundle": r.choice(&f.inv.ShareBundle, "a choice", ShareAuto, ShareAlways, ShareNever),
+
 		"runtime": r.runtime,
 		"shim":    r.choice(&f.inv.Shim, "a shim", MusterShim, Runc),
 		"network": func(v value) { f.inv.Network = r.network(v, &f.underlay) },

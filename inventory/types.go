@@ -38,7 +38,9 @@ type Inventory struct {
 	// can be converted to labels.Set of Kubernetes. No object in the cluster has them.
 	Labels     map[string]string
 	BundleKeys []string // public keys, "ssh-ed25519 AAAA…"; if there are any, one of them must have signed the bundle
-	Network    Network
+	// ShareBundle is ShareAuto, ShareAlways, ShareNever, or empty like ShareAuto; see SharesBundle.
+	ShareBundle string
+	Network     Network
 	// Shim selects what runs the containers of pods without a RuntimeClass: MusterShim or Runc.
 	Shim       string
 	API        API

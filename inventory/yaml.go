@@ -18,6 +18,8 @@ type normalFile struct {
 
 	Labels map[string]string `yaml:"labels,omitempty"`
 
+	ShareBundle string `yaml:"shareBundle,omitempty"`
+
 	BundleKeys []string      `yaml:"bundleKeys,omitempty"`
 	Network    normalNetwork `yaml:"network"`
 	Shim       string        `yaml:"shim"`
@@ -173,8 +175,8 @@ func encode(v any) []byte {
 func (i Inventory) normal() normalFile {
 	f := normalFile{
 		APIVersion: APIVersion, Cluster: i.Cluster, Kubernetes: i.Kubernetes, Labels: i.Labels, BundleKeys: i.BundleKeys, API: i.API.normal(), Proxy: normalProxy(i.Proxy),
-		Registries: i.Registries.normal(),
-		Network:    i.Network.normal(), Shim: i.Shim,
+		Registries: i.Registries.normal(), ShareBundle: i.ShareBundle,
+		Network: i.Network.normal(), Shim: i.Shim,
 
 		Backup: normalBackup{Every: i.Backup.Every.String(), Keep: i.Backup.Keep, Recipients: i.Backup.Recipients},
 

@@ -17,6 +17,7 @@ func TestPrintPorts(t *testing.T) {
 cluster: demo
 kubernetes: 1.36.3
 api: {endpoint: "192.0.2.1:6443"}
+shareBundle: always
 network: {pods: [10.244.0.0/16, "fd00:244::/48"], services: [10.96.0.0/16, "fd00:96::/112"]}
 loadBalancer: {addresses: [192.0.2.200-192.0.2.210], bgp: {asn: 64513, peers: [{address: 192.0.2.254, asn: 64512}]}}
 arguments: {kube-apiserver: {service-node-port-range: 20000-32767}}

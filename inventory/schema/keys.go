@@ -92,6 +92,7 @@ func clusterKeys() []Key {
 		{"kubernetes", one(Text), "", "release of Kubernetes, three numbers; required"},
 		{"labels", mapping(one(Single)), "", "labels of the cluster itself, by which commands for several clusters select it"},
 		{"bundleKeys", list(one(Text)), "", "public keys, one of which must have signed the bundle"},
+		{"shareBundle", word(inventory.ShareAuto, inventory.ShareAlways, inventory.ShareNever), inventory.ShareAuto, "whether hosts serve each other the bundle; auto: from 10 hosts on"},
 		{"network", section("network"), "", "networks of pods and Services, and the programs that carry them"},
 		{"runtime", word("containerd"), "containerd", "container runtime"},
 		{"shim", word(inventory.MusterShim, inventory.Runc), inventory.MusterShim, "what runs the containers of pods"},
