@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/poll"
 
+	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/agent/records"
 	"github.com/muster-project/muster/diagnose"
@@ -29,6 +30,8 @@ type Agent struct {
 	Journal *Journal
 	Kernel  Kernel // nil is Linux
 	Version string
+	// Peer serves the bundle to other hosts and fetches it from them; nil refuses that.
+	Peer *peer.Peer
 	// LockTimeout is the longest wait for the lock of another session. 0 is the time
 	// after which a session notices that it has lost its operator.
 	LockTimeout time.Duration
@@ -52,6 +55,8 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return listen(ctx, r, w)
 	case protocol.OpReach:
 		return w.Value(reach(ctx, r))
+	case protocol.OpShare, protocol.OpGrant, protocol.OpFetch:
+		return a.Peer.Handle(ctx, r, w)
 	case protocol.OpLock:
 		return a.takeLock(ctx, r.Operator, w)
 	case protocol.OpApply:

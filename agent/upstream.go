@@ -4,23 +4,32 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/muster-project/muster/host"
 
+	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/pki"
 )
 
 // Upstream requests blobs, certificates and keys from muster, at the other end of the
 // session.
-type Upstream struct{ Session *protocol.Session }
+type Upstream struct {
+	Session *protocol.Session
+	Peer    *peer.Peer // that of the Agent
+}
 
 var _ host.Upstream = Upstream{}
 
 // Blob opens a blob of the bundle.
 func (u Upstream) Blob(ctx context.Context, sum string) (io.ReadCloser, error) {
-	return protocol.Bytes(ctx, u.Session, protocol.Request{Op: protocol.OpBlob, Name: sum})
+	blob, err := protocol.Bytes(ctx, u.Session, protocol.Request{Op: protocol.OpBlob, Name: sum, Direct: u.Peer == nil})
+	if errors.Is(err, protocol.ErrHeld) {
+		return u.Peer.Open(sum)
+	}
+	return blob, err
 }
 
 // Sign requests a certificate for a CSR.

@@ -75,6 +75,7 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 	if err := c.Pool.Connect(ctx, p.Hosts()); err != nil {
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
 	}
+	defer c.Pool.Share(ctx, p)()
 	record := c.newRecord(p, events)
 	runner := plan.Runner{Agent: c.Pool.Recording(record.run), Events: record.event}
 	report, err := runner.Run(ctx, p)

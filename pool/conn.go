@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
@@ -42,13 +40,27 @@ const nodePath = templates.BinDir + "/muster-node"
 // open uploads muster-node to a host if necessary, and starts it.
 func (p *Pool) open(ctx context.Context, name string, link *ssh.Conn, found node) (*Conn, error) {
 	c := &Conn{pool: p, name: name, ssh: link}
-	if err := c.upload(ctx, found); err != nil {
-		return nil, fmt.Errorf("install muster-node: %w", err)
+	var err error
+	if s := p.nodes.Load(); s != nil && found.file.Name != "" && !found.installed() {
+		err = s.install(ctx, c, found)
+	} else {
+		err = c.begin(ctx, found)
 	}
-	if err := c.start(ctx); err != nil {
-		return nil, fmt.Errorf("start muster-node: %w", err)
+	if err != nil {
+		return nil, err
 	}
 	return c, nil
+}
+
+// begin is open without the help of other hosts.
+func (c *Conn) begin(ctx context.Context, found node) error {
+	if err := c.upload(ctx, found); err != nil {
+		return fmt.Errorf("install muster-node: %w", err)
+	}
+	if err := c.start(ctx); err != nil {
+		return fmt.Errorf("start muster-node: %w", err)
+	}
+	return nil
 }
 
 // upload uploads muster-node, unless the host has the same one already.
@@ -74,7 +86,7 @@ func (c *Conn) upload(ctx context.Context, found node) error {
 		return err
 	}
 	defer content.Close()
-	c.pool.sent.Add(file.Size)
+	c.pool.ledger.node.Add(file.Size)
 	watched, heard, stop := watch(ctx, c.pool.timeout(answerTimeout), "upload of muster-node")
 	defer stop()
 	err = c.ssh.Upload(watched, nodePath, 0o755, reading{content, heard}, file.Size, file.SHA256)
@@ -180,9 +192,7 @@ func (c *Conn) greet(ctx context.Context) error {
 		return nil
 	}
 	return c.listen(ctx, lockTimeout, protocol.Request{Op: protocol.OpLock, Operator: Name()}, func(e step.Event) {
-		if logf := c.pool.SSH.Logf; logf != nil {
-			logf("%s: %s", c.name, e.Text)
-		}
+		c.pool.logf("%s: %s", c.name, e.Text)
 	})
 }
 
@@ -225,7 +235,7 @@ func (c *Conn) Handle(ctx context.Context, r protocol.Request, w *protocol.Write
 	c.heard()
 	switch r.Op {
 	case protocol.OpBlob:
-		return c.blob(r.Name, w)
+		return c.blob(ctx, r.Name, r.Direct, w)
 	case protocol.OpSign:
 		if r.Certificate == nil || !c.allowed.certificate(*r.Certificate) {
 			return fmt.Errorf("%s requests a certificate that none of its steps needs", c.name)
@@ -259,40 +269,32 @@ func data(w *protocol.Writer, d []byte, err error) error {
 	return w.Value(protocol.Data{Data: d})
 }
 
-func (c *Conn) blob(sum string, w *protocol.Writer) error {
+func (c *Conn) blob(ctx context.Context, sum string, direct bool, w *protocol.Writer) error {
 	if !c.allowed.blob(sum) {
 		return fmt.Errorf("%s requests blob %.12s, which none of its steps needs", c.name, sum)
+	}
+	if s := c.pool.sharing.Load(); s != nil && !direct && s.deliver(ctx, c, sum) {
+		return w.Held()
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
 	blob, err := c.pool.openBlob(sum)
 	if err != nil {
 		return err
 	}
 	defer blob.Close()
-	return w.Bytes(reading{&counting{blob, &c.pool.sent}, c.heard})
+	return w.Bytes(reading{&counting{blob, &c.pool.ledger.blobs}, c.heard})
 }
 
 // openBlob opens compressed content, of Files or of the bundle.
 func (p *Pool) openBlob(sum string) (io.ReadCloser, error) {
 	if p.Files != nil {
 		if content, ok := p.Files(sum); ok {
-			return compressed(content)
+			return protocol.Compressed(content)
 		}
 	}
 	return p.Bundle.OpenBlob(sum)
-}
-
-// compressed compresses content while it is read.
-func compressed(content io.Reader) (io.ReadCloser, error) {
-	r, w := io.Pipe()
-	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		_, err := io.Copy(enc, content) // ends when the reader is closed
-		w.CloseWithError(errors.Join(err, enc.Close()))
-	}()
-	return r, nil
 }
 
 // counting adds the number of bytes read to sum.

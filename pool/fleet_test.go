@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-project/muster/host"
 
 	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/bundletest"
@@ -50,6 +52,37 @@ type machine struct {
 	handler   protocol.Handler
 	complaint string
 	code      int
+
+	// intercept, if not nil, gets the calls for muster-node.
+	intercept func(ctx context.Context, r protocol.Request, w *protocol.Writer, agent protocol.Handler) error
+	path      string // where its programs are; without any it takes no files
+	noCurl    bool
+	full      bool // its disk, nearly
+}
+
+type handlerFunc func(context.Context, protocol.Request, *protocol.Writer) error
+
+func (f handlerFunc) Handle(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
+	return f(ctx, r, w)
+}
+
+// transfer runs an upload or a download with this computer's programs, below the machine's root.
+func (m *machine) transfer(c sshtest.Call) int {
+	line := strings.ReplaceAll(c.Line, "/opt/muster/", m.root+"/opt/muster/")
+	if m.noCurl {
+		line = strings.ReplaceAll(line, "command -v curl", "command -v no-such-curl")
+	}
+	cmd := exec.Command("sh", "-c", line)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = []string{"PATH=" + m.path}, c.Stdin, c.Stdout, c.Stderr
+	_ = cmd.Run()
+	return cmd.ProcessState.ExitCode()
+}
+
+func (m *machine) space(*os.File) (free, total int64, err error) {
+	if m.full {
+		return 10 << 30, 100 << 30, nil
+	}
+	return 50 << 30, 100 << 30, nil
 }
 
 func newFleet(t testing.TB) *fleet {
@@ -138,6 +171,9 @@ func (m *machine) exec(c sshtest.Call) int {
 		fmt.Fprintln(c.Stdout, m.room)
 		return 0
 	}
+	if m.path != "" && (strings.Contains(c.Line, "muster-upload") || strings.Contains(c.Line, "muster-download")) {
+		return m.transfer(c)
+	}
 	fmt.Fprintf(c.Stderr, "unknown command %q\n", c.Line)
 	return 127
 }
@@ -153,15 +189,20 @@ func (m *machine) serve(c sshtest.Call) error {
 		session.Serve(context.Background(), m.handler)
 		return nil
 	}
-	host := &host.Host{
-		Root: m.root, Units: noUnits{}, Exec: noPrograms{}, API: m.api, Now: time.Now, Upstream: agent.Upstream{Session: session},
-	}
+	host := &host.Host{Root: m.root, Units: noUnits{}, Exec: noPrograms{}, API: m.api, Now: time.Now}
+	sharing := &peer.Peer{Host: host, Session: session, Space: m.space}
+	host.Upstream = agent.Upstream{Session: session, Peer: sharing}
 	journal, err := agent.OpenJournal(host)
 	if err != nil {
 		return err
 	}
-	a := &agent.Agent{Host: host, Journal: journal, Version: "test", LockTimeout: 2 * time.Second}
-	session.Serve(context.Background(), a)
+	a := &agent.Agent{Host: host, Journal: journal, Version: "test", LockTimeout: 2 * time.Second, Peer: sharing}
+	session.Serve(context.Background(), handlerFunc(func(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
+		if m.intercept != nil {
+			return m.intercept(ctx, r, w, a)
+		}
+		return a.Handle(ctx, r, w)
+	}))
 	return a.Close()
 }
 

@@ -70,11 +70,7 @@ func (p *Pool) compareNode(ctx context.Context, name string) (node, error) {
 func (p *Pool) nodeFor(ctx context.Context, name, sum string) (bundle.File, error) {
 	programs := map[string]bundle.File{}
 	for _, arch := range bundle.Architectures() {
-		artifact, err := p.Bundle.Lookup(bundle.NameFor("muster-node", arch))
-		if err != nil {
-			continue
-		}
-		file, ok := artifact.File("muster-node")
+		file, ok := p.nodeOf(arch)
 		if ok && file.SHA256 == sum {
 			return file, nil
 		}
@@ -95,4 +91,13 @@ func (p *Pool) nodeFor(ctx context.Context, name, sum string) (bundle.File, erro
 		return bundle.File{}, &ArchitectureError{machine}
 	}
 	return file, nil // without a name if the bundle has none at all, which upload reports
+}
+
+// nodeOf returns the bundle's muster-node for an architecture, if it has one.
+func (p *Pool) nodeOf(arch string) (bundle.File, bool) {
+	artifact, err := p.Bundle.Lookup(bundle.NameFor("muster-node", arch))
+	if err != nil {
+		return bundle.File{}, false
+	}
+	return artifact.File("muster-node")
 }

@@ -57,11 +57,17 @@ type Pool struct {
 	// SilenceTimeout limits how long a host may send no data during a call; 0 means only
 	// the limit of each call.
 	SilenceTimeout time.Duration
+	// PeerTimeout limits how long a host that serves the bundle to another may be silent or too
+	// slow; 0 means 5 seconds.
+	PeerTimeout time.Duration
 
 	mu    sync.Mutex
 	hosts map[string]*host
 	gate  chan struct{}
-	sent  atomic.Int64
+
+	ledger  ledger
+	sharing atomic.Pointer[sharing] // during a run; see Share
+	nodes   atomic.Pointer[swarm]   // during Connect; see shareNode
 	// rebooted is set once a step has rebooted a host.
 	rebooted atomic.Bool
 }
@@ -170,6 +176,7 @@ func (p *Pool) Connect(ctx context.Context, names []string) error {
 	if err := p.Reach(ctx, names); err != nil {
 		return err
 	}
+	defer p.shareNode(ctx)()
 	return each(names, func(name string) error {
 		_, err := p.Host(ctx, name)
 		return err
@@ -275,9 +282,6 @@ func ahead(host, asked, answered time.Time) time.Duration {
 	}
 	return 0
 }
-
-// Sent returns how many bytes of the bundle were sent to hosts.
-func (p *Pool) Sent() int64 { return p.sent.Load() }
 
 // Pending returns the hosts that are being connected to, sorted.
 func (p *Pool) Pending() []string {

@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // Bytes are sent in chunks: a length of four bytes, big endian, then as many bytes of
@@ -41,6 +43,12 @@ func (w *Writer) Bytes(r io.Reader) error {
 	}
 }
 
+// instead replaces the Ack of an answer without bytes.
+type instead struct{ Held bool }
+
+// Held answers a call of Bytes with ErrHeld.
+func (w *Writer) Held() error { return w.Value(instead{Held: true}) }
+
 // chunk writes the length into the first four bytes of c, and sends it.
 func (w *Writer) chunk(c []byte) error {
 	binary.BigEndian.PutUint32(c, uint32(len(c)-chunkHeader))
@@ -63,9 +71,14 @@ func Bytes(ctx context.Context, s *Session, r Request) (io.ReadCloser, error) {
 		return nil, err
 	}
 	dec := json.NewDecoder(stream)
-	if _, err := receive(ctx, dec, &Ack{}); err != nil {
+	var first instead
+	if _, err := receive(ctx, dec, &first); err != nil {
 		stop()
 		return nil, err
+	}
+	if first.Held {
+		stop()
+		return nil, ErrHeld
 	}
 	// The decoder has read ahead; json.Encoder ended the Ack with a newline.
 	rest := io.MultiReader(dec.Buffered(), stream)
@@ -116,3 +129,17 @@ func (b *body) next() error {
 
 // Close ends the call.
 func (b *body) Close() error { b.stop(); return nil }
+
+// Compressed returns content as a blob: it is compressed while it is read.
+func Compressed(content io.Reader) (io.ReadCloser, error) {
+	r, w := io.Pipe()
+	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		_, err := io.Copy(enc, content) // ends when the reader is closed
+		w.CloseWithError(errors.Join(err, enc.Close()))
+	}()
+	return r, nil
+}

@@ -78,7 +78,7 @@ const (
 	OpSharedKey Op = "shared-key" // Request.Name -> Data; another control plane's
 	// Request.Name -> Data; another control plane's
 	OpEncryptionKey Op = "encryption-key"
-	OpBlob          Op = "blob" // Request.Name (hex SHA-256) -> Ack, then bytes
+	OpBlob          Op = "blob" // Request.Name (hex SHA-256), Direct -> Ack, then bytes; or ErrHeld
 )
 
 // Request opens a call. The comment of each Op has the fields that it uses.
@@ -105,6 +105,11 @@ type Request struct {
 	Count       int                      `json:",omitempty"` // of test pods
 	Reserved    connectivity.Reservation `json:",omitempty"`
 	As          host.Credentials         `json:",omitzero"`
+
+	Direct bool    `json:",omitempty"` // muster sends the blob itself
+	Offers []Offer `json:",omitempty"`
+	Grant  *Grant  `json:",omitempty"`
+	Fetch  *Fetch  `json:",omitempty"`
 }
 
 // Port is a port of a host: one to listen on, or one to reach.

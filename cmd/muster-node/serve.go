@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/host/local"
 
 	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
 	buildversion "github.com/muster-project/muster/version"
 )
@@ -30,16 +31,15 @@ func serve(ctx context.Context, _ []string, in io.Reader, out io.Writer) error {
 		return err
 	}
 	api := &local.API{}
-	host := &host.Host{
-		Root: "/", Units: &local.Systemd{}, Exec: local.Exec{}, Now: time.Now,
-		Upstream: agent.Upstream{Session: session}, API: api,
-	}
+	host := &host.Host{Root: "/", Units: &local.Systemd{}, Exec: local.Exec{}, Now: time.Now, API: api}
+	sharing := &peer.Peer{Host: host, Session: session}
+	host.Upstream = agent.Upstream{Session: session, Peer: sharing}
 	api.Path = host.Path
 	journal, err := agent.OpenJournal(host)
 	if err != nil {
 		return err
 	}
-	a := &agent.Agent{Host: host, Journal: journal, Version: buildversion.Version}
+	a := &agent.Agent{Host: host, Journal: journal, Version: buildversion.Version, Peer: sharing}
 	return a.Serve(ctx, session)
 }
 

@@ -194,9 +194,9 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 	report.Unchanged += first.Unchanged
 	report.Took += first.Took
 	if flags.output == "json" {
-		err = printReportJSON(s.out, report, s.Pool.Sent(), have)
+		err = printReportJSON(s.out, report, s.Pool.Transfers(), have)
 	} else {
-		err = printReport(s.streams, report, s.Pool.Sent())
+		err = printReport(s.streams, report, s.Pool.Transfers())
 	}
 	s.warnUnlisted(cluster.Unlisted(s.Inventory, have.Nodes, have.Members))
 	return errors.Join(err, cluster.LeftOut(p))

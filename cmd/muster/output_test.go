@@ -100,7 +100,7 @@ func TestPrintReport(t *testing.T) {
 	changed.Changed = 5
 	for name, r := range map[string]plan.Report{"run": changed, "run-nothing": reportOf()} {
 		var out, errOut bytes.Buffer
-		if err := printReport(streams{nil, &out, &errOut}, r, 12_345_678); err != nil {
+		if err := printReport(streams{nil, &out, &errOut}, r, pool.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, name+".golden", []byte("stdout:\n"+out.String()+"stderr:\n"+errOut.String()))

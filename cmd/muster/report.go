@@ -13,10 +13,11 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/pool"
 )
 
 // printReport says what a run came to.
-func printReport(s streams, r plan.Report, sent int64) error {
+func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 	if r.Changed == 0 {
 		_, err := fmt.Fprintf(s.out, "Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.\n", r.Unchanged, r.Took.Seconds())
 		return err
@@ -27,9 +28,20 @@ func printReport(s streams, r plan.Report, sent int64) error {
 		t.AppendRow(table.Row{p.Phase, fmt.Sprintf("%.1fs", p.Begin.Seconds()), fmt.Sprintf("%.1fs", p.End.Seconds())})
 	}
 	t.Render()
-	_, err := fmt.Fprintf(s.out, "%s changed something, %d were right; %s sent; %.1fs in all.\n",
-		plural(r.Changed, "step"), r.Unchanged, bytesText(sent), r.Took.Seconds())
+	_, err := fmt.Fprintf(s.out, "%s changed something, %d were right; %s sent; %.1fs in all.\n%s",
+		plural(r.Changed, "step"), r.Unchanged, bytesText(sent.Sent), r.Took.Seconds(), sharedText(sent))
 	return err
+}
+
+// sharedText returns a line on the transfers between hosts, if there were any.
+func sharedText(t pool.Transfers) string {
+	switch {
+	case len(t.Faults) > 0:
+		return fmt.Sprintf("Hosts sent each other %s, with %s.\n", bytesText(t.Shared), plural(len(t.Faults), "warning"))
+	case t.Shared > 0:
+		return fmt.Sprintf("Hosts sent each other %s.\n", bytesText(t.Shared))
+	}
+	return ""
 }
 
 // runJSON is what init, apply, join and phase print with -o json. Programs
@@ -45,6 +57,10 @@ type runJSON struct {
 	Tasks     []taskJSON  `json:"tasks"`     // in the plan's order
 	Slots     []slotJSON  `json:"slots"`     // hosts that restarted services, or waited for their turn
 	LeftOut   []string    `json:"leftOut"`   // hosts that could not be reached
+
+	BytesOfNode   int64    `json:"bytesOfNode"`   // the part of bytesSent that is muster-node, uncompressed
+	BytesShared   int64    `json:"bytesShared"`   // that hosts sent each other
+	SharingFaults []string `json:"sharingFaults"` // transfers between hosts that failed
 }
 
 type phaseJSON struct {
@@ -69,9 +85,10 @@ type slotJSON struct {
 	Outcome plan.SlotOutcome `json:"outcome"` // returned, kept or refused
 }
 
-func printReportJSON(out io.Writer, r plan.Report, sent int64, have cluster.State) error {
+func printReportJSON(out io.Writer, r plan.Report, sent pool.Transfers, have cluster.State) error {
 	run := runJSON{
-		Schema: "muster/run/v1", Seconds: seconds(r.Took), Changed: r.Changed, Right: r.Unchanged, BytesSent: sent,
+		Schema: "muster/run/v1", Seconds: seconds(r.Took), Changed: r.Changed, Right: r.Unchanged, BytesSent: sent.Sent,
+		BytesOfNode: sent.Node, BytesShared: sent.Shared, SharingFaults: append([]string{}, sent.Faults...),
 		Phases: []phaseJSON{}, Tasks: []taskJSON{}, Slots: []slotJSON{}, LeftOut: slices.AppendSeq([]string{}, maps.Keys(have.LeftOut)),
 	}
 	slices.Sort(run.LeftOut)

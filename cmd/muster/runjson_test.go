@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/golden"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/pool"
 )
 
 func TestPrintReportJSON(t *testing.T) {
@@ -24,7 +25,7 @@ func TestPrintReportJSON(t *testing.T) {
 	}
 	for name, r := range map[string]plan.Report{"run.json": changed, "run-nothing.json": reportOf()} {
 		var out bytes.Buffer
-		if err := printReportJSON(&out, r, 12_345_678, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}}); err != nil {
+		if err := printReportJSON(&out, r, pool.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}}); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, name+".golden", out.Bytes())

@@ -41,7 +41,7 @@ func newSampleCommand(s streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := printReport(s, report, c.Pool.Sent()); err != nil {
+			if err := printReport(s, report, c.Pool.Transfers()); err != nil {
 				return err
 			}
 			return errors.Join(printSample(s, phases.Cluster{Inventory: c.Inventory}), cluster.LeftOut(p))

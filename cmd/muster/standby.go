@@ -92,7 +92,7 @@ func (s *session) setUpStandby(ctx context.Context, flags clusterFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := printReport(s.streams, report, s.Pool.Sent()); err != nil {
+	if err := printReport(s.streams, report, s.Pool.Transfers()); err != nil {
 		return err
 	}
 	keys, err := s.StandbyKeys(ctx)

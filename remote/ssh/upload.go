@@ -61,16 +61,11 @@ const (
 // SHA-256 sum (in hex). Missing directories above it are created with mode 0755.
 func (c *Conn) Upload(ctx context.Context, dest string, mode fs.FileMode, r io.Reader, size int64, sha256hex string) error {
 	wrap := func(err error) error { return fmt.Errorf("upload %s to %s: %w", dest, c.Address(), err) }
-	if !path.IsAbs(dest) || path.Clean(dest) != dest || dest == "/" {
-		return wrap(errors.New("not an absolute, clean path of a file"))
+	arguments, err := uploadArguments(dest, mode, size, sha256hex)
+	if err != nil {
+		return wrap(err)
 	}
-	if len(sha256hex) != 64 {
-		return wrap(fmt.Errorf("%q is not a SHA-256 sum in hex", sha256hex))
-	}
-	part := fmt.Sprintf("%s/.%s.%s.part", strings.TrimSuffix(path.Dir(dest), "/"), path.Base(dest), sha256hex[:16])
-	cmd := remote.Cmd{Name: "the upload", Argv: []string{
-		"sh", "-c", uploadScript, "muster-upload", part, dest, fmt.Sprintf("%04o", mode.Perm()), strconv.FormatInt(size, 10), strings.ToLower(sha256hex),
-	}}
+	cmd := remote.Cmd{Name: "the upload", Argv: append([]string{"sh", "-c", uploadScript, "muster-upload"}, arguments...)}
 	s, err := c.Start(ctx, cmd)
 	if err != nil {
 		return wrap(err)
@@ -97,6 +92,18 @@ func (c *Conn) Upload(ctx context.Context, dest string, mode fs.FileMode, r io.R
 		return wrap(notWrittenError(exit.Stderr, output, size))
 	}
 	return wrap(fmt.Errorf("%s (exit code %d)", strings.TrimSpace(exit.Stderr), exit.Code))
+}
+
+// uploadArguments returns the arguments of uploadScript.
+func uploadArguments(dest string, mode fs.FileMode, size int64, sha256hex string) ([]string, error) {
+	if !path.IsAbs(dest) || path.Clean(dest) != dest || dest == "/" {
+		return nil, errors.New("not an absolute, clean path of a file")
+	}
+	if len(sha256hex) != 64 {
+		return nil, fmt.Errorf("%q is not a SHA-256 sum in hex", sha256hex)
+	}
+	part := fmt.Sprintf("%s/.%s.%s.part", strings.TrimSuffix(path.Dir(dest), "/"), path.Base(dest), sha256hex[:16])
+	return []string{part, dest, fmt.Sprintf("%04o", mode.Perm()), strconv.FormatInt(size, 10), strings.ToLower(sha256hex)}, nil
 }
 
 // notWrittenError returns why a file was not written, with numbers for a full
