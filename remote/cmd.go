@@ -4,6 +4,7 @@ package remote
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 )
@@ -14,6 +15,21 @@ type Cmd struct {
 	Name    string   // what messages call the command; Argv if empty
 	Stdin   []byte   // input of the command
 	Secrets []string // texts in Argv, Stdin or the output that must not be printed
+	// Terminal is the size of a pseudo-terminal for the command, which then has its standard error, too.
+	// Zero is none.
+	Terminal Size
+}
+
+// Size is that of a terminal, in characters.
+type Size struct{ Columns, Rows int }
+
+// Terminal is a command that runs on a pseudo-terminal.
+type Terminal interface {
+	// Read returns what the command prints, Write types, and Close hangs up.
+	io.ReadWriteCloser
+	Resize(Size) error
+	// Wait waits for the command's end. It returns nil, an *ExitError, or why the result is unknown.
+	Wait() error
 }
 
 // String returns the command's name, or its command line with the secrets masked.

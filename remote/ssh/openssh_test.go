@@ -3,10 +3,12 @@
 package ssh_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -352,5 +354,29 @@ func TestPublicKeyIsMade(t *testing.T) {
 	again, made, err := ssh.PublicKey(t.Context(), h, o)
 	if err != nil || made != "" || again != line {
 		t.Errorf("a second key was made: %q %q %v", again, made, err)
+	}
+}
+
+// TestTerminal has a terminal of sudo within that of sshd, as Debian configures it.
+func TestTerminal(t *testing.T) {
+	r := newReal(t, "user ada 2001 /bin/sh\nprintf 'ada ALL=(ALL) NOPASSWD: ALL\\nDefaults use_pty\\n' > /etc/sudoers.d/ada", "")
+	for _, user := range []string{"root", "ada"} {
+		script := `stty size; while [ "$(stty size)" != "30 100" ]; do sleep 0.1; done; read word; echo "read $word" >&2`
+		s, err := r.dial(t, r.host(user)).Start(t.Context(), remote.Cmd{Argv: []string{"sh", "-c", script}, Terminal: remote.Size{Columns: 80, Rows: 24}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := bufio.NewReader(s)
+		if first, err := out.ReadString('\n'); first != "24 80\r\n" {
+			t.Fatalf("%s: size %q: %v", user, first, err)
+		}
+		_, err = io.WriteString(s, "this\r")
+		if err := errors.Join(err, s.Resize(remote.Size{Columns: 100, Rows: 30})); err != nil {
+			t.Fatal(err)
+		}
+		rest, err := io.ReadAll(out)
+		if err := errors.Join(err, s.Wait()); err != nil || !strings.HasSuffix(string(rest), "read this\r\n") {
+			t.Errorf("%s: %q: %v", user, rest, err)
+		}
 	}
 }

@@ -58,7 +58,7 @@ type channel struct {
 }
 
 // open opens a session and starts a command line.
-func (c *Conn) open(ctx context.Context, line string) (ch channel, err error) {
+func (c *Conn) open(ctx context.Context, line string, terminal remote.Size) (ch channel, err error) {
 	if ch.on, ch.Session, err = c.session(ctx); err != nil {
 		return ch, err
 	}
@@ -73,6 +73,11 @@ func (c *Conn) open(ctx context.Context, line string) (ch channel, err error) {
 	ch.stderr, errOut = ch.StderrPipe()
 	if err := errors.Join(in, out, errOut); err != nil {
 		return ch, err
+	}
+	if terminal != (remote.Size{}) {
+		if err := ch.RequestPty("xterm-256color", terminal.Rows, terminal.Columns, nil); err != nil {
+			return ch, fmt.Errorf("request a terminal, which PermitTTY in sshd_config or authorized_keys may forbid: %w", err)
+		}
 	}
 	return ch, ch.Session.Start(line)
 }
@@ -90,7 +95,7 @@ func (c *Conn) start(ctx context.Context, cmd remote.Cmd, sudo []string) (*Sessi
 	if err != nil {
 		return nil, wrap(err)
 	}
-	ch, err := await(ctx, c.life, func() (channel, error) { return c.open(ctx, line) }, c.abandon)
+	ch, err := await(ctx, c.life, func() (channel, error) { return c.open(ctx, line, cmd.Terminal) }, c.abandon)
 	if err != nil {
 		return nil, wrap(err)
 	}
@@ -221,6 +226,9 @@ func (s *Session) Read(p []byte) (int, error) { return s.stdout.Read(p) }
 
 // Write writes to the command's standard input.
 func (s *Session) Write(p []byte) (int, error) { return s.stdin.Write(p) }
+
+// Resize changes the size of the command's terminal.
+func (s *Session) Resize(to remote.Size) error { return s.raw.WindowChange(to.Rows, to.Columns) }
 
 // CloseWrite ends the command's standard input.
 func (s *Session) CloseWrite() error {
