@@ -23,6 +23,11 @@ type Etcd struct {
 // Etcd returns the cluster's etcd.
 func (c *Cluster) Etcd() Etcd { return Etcd{c.Pool, names(c.Inventory.WithRole(inventory.Etcd))} }
 
+// EtcdMembers returns all members of etcd and how each one is.
+func (c *Cluster) EtcdMembers(ctx context.Context) (etcd.MemberList, error) {
+	return c.Etcd().Members(ctx)
+}
+
 // Members returns all members and how each one is.
 func (e Etcd) Members(ctx context.Context) (etcd.MemberList, error) {
 	_, list, err := e.survey(ctx)

@@ -32,12 +32,16 @@ type getter interface {
 // kubectl runs kubectl with the administrator's rights on a control plane: it works
 // without a kubeconfig and without a way to the API from here.
 func kubectl(ctx context.Context, inv inventory.Inventory, r Runner, host string, args ...string) ([]byte, error) {
+	return r.Run(ctx, host, kubectlCommand(inv, append([]string{"--request-timeout=30s"}, args...)...)...)
+}
+
+// kubectlCommand returns the command line of kubectl with the administrator's rights.
+func kubectlCommand(inv inventory.Inventory, args ...string) []string {
 	as := phases.Cluster{Inventory: inv}.AsAdmin()
-	argv := append([]string{
+	return append([]string{
 		templates.BinDir + "/kubectl", "--server=" + as.Server, "--certificate-authority=" + as.CA,
-		"--client-certificate=" + as.Cert, "--client-key=" + as.Key, "--request-timeout=30s", "--cache-dir=/run/muster/kubectl",
+		"--client-certificate=" + as.Cert, "--client-key=" + as.Key, "--cache-dir=/run/muster/kubectl",
 	}, args...)
-	return r.Run(ctx, host, argv...)
 }
 
 // commandNotFound is what a shell exits with when there is no such program.

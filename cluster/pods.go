@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/remote"
+	"github.com/muster-project/muster/templates"
+)
+
+// API returns a reader of the cluster's objects, with the administrator's rights. It waits for the first control
+// plane that can be reached.
+func (c *Cluster) API(ctx context.Context) objects.Getter { return newReader(ctx, c.Inventory, c.Pool) }
+
+// Container names a container of a pod.
+type Container struct{ Namespace, Pod, Name string }
+
+// PodLog returns the last lines of a container, each after its time. With previous they are those before its last restart.
+func (c *Cluster) PodLog(ctx context.Context, of Container, lines int, previous bool) (string, error) {
+	query := url.Values{"container": {of.Name}, "tailLines": {strconv.Itoa(lines)}, "timestamps": {"true"}, "previous": {strconv.FormatBool(previous)}}
+	out, err := c.API(ctx).Get(ctx, objects.Path("/api/v1", url.PathEscape(of.Namespace), "pods/"+url.PathEscape(of.Pod)+"/log?"+query.Encode()))
+	if err != nil {
+		return "", fmt.Errorf("read the log of container %s in pod %s/%s: %w", of.Name, of.Namespace, of.Pod, err)
+	}
+	return string(out), nil
+}
+
+// bestShell starts bash if the image has it. The runtime passes no TERM of the client on.
+const bestShell = `echo "The shell is process $$."; export TERM=xterm-256color; if command -v bash >/dev/null; then exec bash; fi; exec sh`
+
+// Shell starts a shell in a container. It is `kubectl exec` on a control plane whose API server answers, so the
+// administrator's key stays there, and the audit log has the request. The caller closes it, also after the end of ctx.
+func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (remote.Terminal, error) {
+	host, err := firstAnswer(ctx, newReader(ctx, c.Inventory, c.Pool).control, func(ctx context.Context, host string) (string, error) {
+		_, err := get(ctx, c.Inventory, []string{host}, c.Pool, "/readyz")
+		return host, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("find an API server that is ready: %w", err)
+	}
+	link, err := c.Pool.Link(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	exec := func(script string, flags ...string) []string {
+		return kubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script})...)
+	}
+	session, err := link.Start(ctx, remote.Cmd{Name: "kubectl exec", Argv: exec(bestShell, "--stdin", "--tty"), Terminal: size})
+	if err != nil {
+		return nil, err
+	}
+	return &shell{Terminal: session, hangUp: func(process string) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
+		defer cancel()
+		_, err := link.Run(ctx, remote.Cmd{Name: "hang up the shell", Argv: exec("kill -HUP " + process)})
+		return err
+	}}, nil
+}
+
+// shell is bestShell in a container. The runtime keeps its terminal open when kubectl ends, so the shell and its programs
+// would run as long as the container.
+type shell struct {
+	remote.Terminal
+	hangUp func(process string) error
+
+	mu    sync.Mutex
+	first []byte // of the output
+}
+
+func (s *shell) Read(p []byte) (int, error) {
+	const enough = 4096 // for kubectl's warnings and the first line
+	n, err := s.Terminal.Read(p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.first = append(s.first, p[:min(n, enough-len(s.first))]...)
+	return n, err
+}
+
+// Close sends SIGHUP to the shell, unless it has ended by itself.
+func (s *shell) Close() error {
+	err := s.Terminal.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ended := s.Wait()
+	process := regexp.MustCompile(`The shell is process ([1-9][0-9]+|[2-9])\.`).FindSubmatch(s.first) // 1 is the container's own
+	if exit := new(remote.ExitError); process == nil || ended == nil || errors.As(ended, &exit) {
+		return err
+	}
+	return errors.Join(err, s.hangUp(string(process[1])))
+}
+
+// longestExplanation is the size of the longest answer of a proxier, in bytes: some 30,000 endpoints.
+const longestExplanation = 4 << 20
+
+// Explain returns how the proxier of a node forwards a Service, and why: a text for people.
+func (c *Cluster) Explain(ctx context.Context, node, namespace, name string) (string, error) {
+	wrap := func(err error) error {
+		return fmt.Errorf("request the explanation of muster-proxier on %s: %w", node, err)
+	}
+	link, err := c.Pool.Link(ctx, node)
+	if err != nil {
+		return "", wrap(err)
+	}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
+		return connect(ctx, link, netip.MustParseAddrPort(templates.ProxyMetrics))
+	}}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+templates.ProxyMetrics+"/debug/explain?service="+url.QueryEscape(namespace+"/"+name), nil)
+	if err != nil {
+		return "", wrap(err)
+	}
+	answer, err := transport.RoundTrip(request) // which follows no redirect
+	if err != nil {
+		return "", wrap(err)
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(http.MaxBytesReader(nil, answer.Body, longestExplanation))
+	switch {
+	case err != nil:
+		return "", wrap(err)
+	case answer.StatusCode != http.StatusOK:
+		return "", wrap(fmt.Errorf("%s: %.200s", answer.Status, strings.TrimSpace(string(text))))
+	}
+	return string(text), nil
+}
