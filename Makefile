@@ -70,6 +70,11 @@ oracle: ## the proxier against kube-proxy's tests, configuration against the API
 monitoring: ## the programs of the add-on monitoring: each alert rule, and what Alertmanager makes of its configuration
 	for m in alertmanager node-exporter prometheus; do (cd bundle/modules/$$m && $(GO) test ./...) || exit; done
 
+.PHONY: browser
+browser: PACKAGES_FOR = browser
+browser: tools ## the pages of muster ui in Chromium; MUSTER_TEST_SCREENSHOTS=DIRECTORY keeps pictures of them
+	$(GO) test -tags browser -count 1 -run ^TestBrowser ./ui
+
 # helm and k9s take minutes to compile.
 .PHONY: clients
 clients: tools ## build crictl, helm and k9s, and use each with a cluster on a virtual machine

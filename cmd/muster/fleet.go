@@ -42,11 +42,16 @@ type fleetFlags struct {
 }
 
 func (f *fleetFlags) add(cmd *cobra.Command) {
+	f.addChoice(cmd)
+	addOutput(cmd, &f.output)
+}
+
+// addChoice adds the flags that choose clusters.
+func (f *fleetFlags) addChoice(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "the same as `PATH`")
 	cmd.Flags().StringVarP(&f.selector, "select", "l", "", "only clusters with these `labels`, written as for kubectl: site=berlin,tier!=edge")
 	cmd.Flags().StringSliceVar(&f.skip, "skip", nil, "leave out these `clusters`, by their names or files")
 	cmd.Flags().IntVar(&f.parallel, "parallel", 8, "`number` of clusters at a time")
-	addOutput(cmd, &f.output)
 }
 
 // connections is how many hosts of all clusters are connected to at a time.

@@ -28,6 +28,7 @@ var layers = [][]string{
 	{"phases", "cmd/muster-node"},
 	{"pool", "upgrade"},
 	{"cluster", "fleet"},
+	{"ui"},
 	{"cmd/muster"},
 	{"e2e"},
 }

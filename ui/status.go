@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/fleet"
+)
+
+// status is current for longer than other sources, as it starts a pod on each node.
+func status() source[cluster.Status] {
+	return source[cluster.Status]{[]string{"status"}, 2 * time.Minute, func(ctx context.Context, c Cluster) (cluster.Status, error) { return c.Status(ctx) }}
+}
+
+func fleetPage(r *request) {
+	r.Title = "Fleet"
+	r.ask(filter())
+	summary, list := r.section("Summary"), r.section("Clusters")
+	var rows [][]cell
+	var oldest result
+	count, hosts := map[state]int{}, 0
+	for _, c := range r.fleet {
+		got := result{err: c.Err}
+		if c.Err == nil {
+			got = status().start(r, c, true)
+		}
+		if !got.at.IsZero() && (oldest.at.IsZero() || got.at.Before(oldest.at)) {
+			oldest.at = got.at
+		}
+		row := fleetRow(c, got)
+		count[row[1].State]++
+		hosts += len(c.Inventory.Hosts)
+		rows = append(rows, row)
+	}
+	summary.stamp(oldest, r.now)
+	list.Old = summary.Old
+	if n := len(r.pending); n > 0 {
+		list.Stamp, list.Reading, list.at = fmt.Sprintf("reading %d of %d", n, len(r.fleet)), true, r.now
+	}
+	summary.tile("Clusters", text(len(r.fleet)), fmt.Sprintf("with %d hosts", hosts))
+	counted := func(st state, n int) cell {
+		if n == 0 {
+			st = plain
+		}
+		return is(st, fmt.Sprint(n))
+	}
+	summary.tile("Healthy", counted(good, count[good]), "")
+	summary.tile("Partly tested", counted(warn, count[warn]), "")
+	summary.tile("Not healthy", counted(bad, count[bad]), "")
+	summary.tile("Unknown", counted(unknown, count[unknown]), "not read yet, or not readable")
+	slices.SortStableFunc(rows, func(a, b []cell) int { return cmp.Compare(a[1].State, b[1].State) })
+	r.table(list, "Cluster, State, Hosts well, Kubernetes, Survives a loss, Backup, Labels, First problem", rows, "")
+}
+
+func fleetRow(c fleet.Cluster, got result) []cell {
+	name, labels := linked(c.Name, pageURL(c, "overview")), text(strings.Join(pairs(c.Labels), " "))
+	st, ok := got.value.(cluster.Status)
+	switch {
+	case got.err != nil:
+		return []cell{name, is(unknown, "unknown"), {}, {}, {}, {}, labels, prose(errorLines(got.err)[0])}
+	case !ok:
+		return []cell{name, is(unknown, "reading"), {}, {}, {}, {}, labels, {}}
+	}
+	problem := ""
+	if all := st.Problems(); len(all) > 0 {
+		problem = all[0]
+	}
+	return []cell{name, health(st), wellHosts(st), versions(st), survives(st), lastBackup(st, got.at), labels, prose(problem)}
+}
+
+// health is good only if all of a cluster was tested.
+func health(st cluster.Status) cell {
+	switch {
+	case !slices.ContainsFunc(st.Hosts, func(h cluster.Host) bool { return h.Asked }):
+		return is(bad, "no answer")
+	case !st.Healthy:
+		return is(bad, "not healthy")
+	case st.Etcd == nil || slices.ContainsFunc(st.Hosts, untested):
+		return is(warn, "partly tested")
+	}
+	return is(good, "healthy")
+}
+
+// untested reports whether a host is a node on which no pod was tried.
+func untested(h cluster.Host) bool { return h.Node != "-" && h.Pod == nil }
+
+func wellHosts(st cluster.Status) cell {
+	well := 0
+	for _, h := range st.Hosts {
+		if h.Well() {
+			well++
+		}
+	}
+	return share(well, len(st.Hosts))
+}
+
+func versions(st cluster.Status) cell {
+	var all []string
+	for _, h := range st.Hosts {
+		if h.Version != "" {
+			all = append(all, strings.TrimPrefix(h.Version, "v"))
+		}
+	}
+	if len(all) == 0 {
+		return is(unknown, "unknown")
+	}
+	slices.Sort(all)
+	return text(cluster.ShortList(slices.Compact(all)))
+}
+
+func survives(st cluster.Status) cell {
+	switch {
+	case st.Survival == nil:
+		return is(unknown, "unknown")
+	case st.Survival.Survives:
+		return is(good, "yes")
+	case st.Survival.ControlPlanes == 1:
+		return text("no")
+	}
+	return is(bad, "no")
+}
+
+func lastBackup(st cluster.Status, now time.Time) cell {
+	if st.Backup == nil {
+		return is(unknown, "none known")
+	}
+	return text(ago(st.Backup.Created, now))
+}
+
+func hostState(h cluster.Host) cell {
+	switch {
+	case !h.Asked:
+		return is(bad, "no answer")
+	case h.Bare():
+		return is(bad, "not installed")
+	case !h.Well():
+		return is(bad, "not well")
+	case untested(h):
+		return is(warn, "partly tested")
+	case len(h.Findings) > 0:
+		return is(warn, "well, with remarks")
+	}
+	return is(good, "well")
+}
+
+func overviewPage(r *request) {
+	r.Title = r.cluster.Name
+	status().show(r, "Health", func(s *section, st cluster.Status) {
+		survival, certificate := "no member of etcd answers", is(unknown, "unknown")
+		if st.Survival != nil {
+			survival = clean(st.Survival.String())
+		}
+		first, ok := st.FirstCertificate()
+		if ok {
+			certificate = text(ago(*first.CertificateEnds, s.at))
+		}
+		s.tile("State", health(st), r.cluster.File)
+		s.tile("Hosts well", wellHosts(st), "")
+		s.tile("Survives a loss", survives(st), survival)
+		s.tile("Kubernetes", versions(st), "the inventory has "+r.cluster.Inventory.Kubernetes)
+		s.tile("Last backup", lastBackup(st, s.at), "")
+		s.tile("First certificate expires", certificate, first.Name)
+		for _, h := range st.Hosts {
+			how := hostState(h)
+			s.Map = append(s.Map, cell{Text: h.Name + ": " + how.Text, URL: r.to("host", "host", h.Name), State: how.State})
+		}
+		if len(st.Unlisted) > 0 {
+			s.note(warn, "The cluster has hosts that the inventory does not have: "+cluster.ShortList(st.Unlisted))
+		}
+		findings(s, st.Hosts)
+		var rows [][]cell
+		for _, a := range st.APIServers {
+			rows = append(rows, []cell{r.hostLink(a.Host), text(a.Address), apiState(a), text(fmt.Sprintf("%d of %d", a.ReadyOn, a.Nodes)), prose(a.Reason)})
+		}
+		r.table(s, "API server, Address, State, Ready for nodes, Reason", rows, "No API server is known.")
+	})
+}
+
+func apiState(a cluster.APIServer) cell {
+	if a.Nodes == 0 {
+		return is(unknown, "unknown")
+	}
+	return is(goodIf(a.ReadyOn > 0), string(a.State))
+}
+
+// mostFindings is how many different findings a section shows.
+const mostFindings = 20
+
+// findings adds what is wrong with hosts. A finding of several hosts is shown once.
+func findings(s *section, hosts []cluster.Host) {
+	type shared struct {
+		diagnose.Finding
+		hosts []string
+		state state
+	}
+	var all []*shared
+	bySays := map[string]*shared{}
+	for _, h := range hosts {
+		found := h.Findings
+		if len(h.Units) > 0 {
+			found = append([]diagnose.Finding{{Says: "not running: " + strings.Join(h.Units, ", ")}}, found...)
+		}
+		for _, f := range found {
+			if bySays[f.Says] == nil {
+				bySays[f.Says] = &shared{Finding: f, state: warn}
+				all = append(all, bySays[f.Says])
+			}
+			one := bySays[f.Says]
+			one.hosts = append(one.hosts, h.Name)
+			if alone := (cluster.Host{Node: "-", Findings: []diagnose.Finding{f}}); !alone.Well() {
+				one.state = bad
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *shared) int { return cmp.Compare(a.state, b.state) })
+	for _, f := range all[:min(len(all), mostFindings)] {
+		s.finding(f.state, f.hosts, f.Finding)
+	}
+	if more := len(all) - mostFindings; more > 0 {
+		s.note(all[mostFindings].state, fmt.Sprintf("%d more findings are on the pages of their hosts", more))
+	}
+}
+
+// hostLink returns the name of a host, with a link if the inventory has it.
+func (r *request) hostLink(name string) cell {
+	if _, ok := r.cluster.Inventory.Host(name); !ok {
+		return text(name)
+	}
+	return linked(name, r.to("host", "host", name))
+}
