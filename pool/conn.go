@@ -112,7 +112,7 @@ func (c *Conn) start(ctx context.Context) error {
 	c.process = process
 	go c.session.Serve(life, c)
 	if err := c.greet(ctx); err != nil {
-		return errors.Join(err, c.session.Close())
+		return errors.Join(err, c.close())
 	}
 	return nil
 }
@@ -120,18 +120,24 @@ func (c *Conn) start(ctx context.Context) error {
 // stream is the standard input and output of a muster-node.
 type stream struct{ *ssh.Session }
 
-// endTimeout is how long Close waits for a muster-node to exit.
+// endTimeout is how long close waits for a muster-node to exit.
 const endTimeout = time.Second
 
-// Close closes muster-node's standard input, so that it releases the host's lock and
-// exits, and waits up to endTimeout for that.
+// Close closes muster-node's standard input, so that it releases the host's lock and exits. It ends a
+// pending read at once, as protocol.Client requires.
 func (n stream) Close() error {
-	ended := n.CloseWrite()
+	n.CloseRead()
+	return n.CloseWrite()
+}
+
+// close ends the session, and waits up to endTimeout until muster-node has exited.
+func (c *Conn) close() error {
+	err := c.session.Close()
 	select {
-	case <-n.Done():
+	case <-c.process.Done():
 	case <-time.After(endTimeout):
 	}
-	return errors.Join(ended, n.Session.Close())
+	return errors.Join(err, c.process.Close())
 }
 
 // end closes muster-node's standard input, and waits until it has finished its current

@@ -336,7 +336,7 @@ func (p *Pool) Close() error {
 	return each(names, func(name string) error {
 		var errs []error
 		if c, ok := p.host(name).agent.made(); ok {
-			errs = append(errs, c.session.Close())
+			errs = append(errs, c.close())
 		}
 		if link, ok := p.host(name).link.made(); ok {
 			errs = append(errs, link.Close())

@@ -171,14 +171,15 @@ type Session struct {
 	maxRequest  int64                       // of the other side, in bytes
 }
 
-// Client starts the muster side of a session.
+// Client starts the muster side of a session. conn.Close must end a pending Read at once: until then,
+// each read of a call spins (yamux v0.1.2, Stream.Read and Session.Close).
 func Client(conn io.ReadWriteCloser) (*Session, error) {
 	// A host sends little in one call. Each call that it opens may use this much memory of
 	// the operator's computer for data that was not read yet.
 	return start(conn, yamux.Client, 256<<10, maxHostRequest)
 }
 
-// Server starts the muster-node side of a session.
+// Server starts the muster-node side of a session; see Client for conn.
 func Server(conn io.ReadWriteCloser) (*Session, error) {
 	// The default window of 256 KiB would limit transfers to 2.5 MB/s at a latency of 100 ms.
 	return start(conn, yamux.Server, 4<<20, maxMusterRequest)

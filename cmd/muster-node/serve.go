@@ -60,8 +60,13 @@ type stdio struct {
 	io.Writer
 }
 
-// Close leaves the streams to the process's end.
-func (stdio) Close() error { return nil }
+// Close ends a pending read, and leaves the streams to the process's end.
+func (s stdio) Close() error {
+	if f, ok := s.Reader.(*os.File); ok {
+		_ = f.SetReadDeadline(time.Unix(1, 0)) // fails for a regular file, whose reads end by themselves
+	}
+	return nil
+}
 
 func version(_ context.Context, _ []string, _ io.Reader, out io.Writer) error {
 	_, err := fmt.Fprintln(out, buildversion.Version)

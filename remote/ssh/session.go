@@ -236,6 +236,9 @@ func (s *Session) CloseWrite() error {
 	return nil
 }
 
+// CloseRead ends pending and further reads with io.EOF. The command continues.
+func (s *Session) CloseRead() { s.stdout.fail(io.EOF) }
+
 // Stderr returns the end of what the command has written to its standard error,
 // with its secrets masked.
 func (s *Session) Stderr() string { return s.cmd.Mask(string(s.stderr.bytes())) }
