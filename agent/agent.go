@@ -35,6 +35,8 @@ type Agent struct {
 	// LockTimeout is the longest wait for the lock of another session. 0 is the time
 	// after which a session notices that it has lost its operator.
 	LockTimeout time.Duration
+	// Wrap returns the handler of the calls of Serve; nil is the agent itself.
+	Wrap func(protocol.Handler) protocol.Handler
 
 	held    lockState
 	removed remover // of the current step of a reset

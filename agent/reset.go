@@ -175,7 +175,7 @@ func endEach(ctx context.Context, dir string) error {
 
 func (a *Agent) cleanUp(ctx context.Context, s step.CleanUp) error {
 	missing := func(path string) bool {
-		_, err := os.Stat(a.Host.Path(path))
+		_, err := os.Stat(a.Host.Target(path))
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	if missing(s.Argv[0]) || len(s.For) > 0 && !slices.ContainsFunc(s.For, func(path string) bool { return !missing(path) }) {

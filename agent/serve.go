@@ -24,10 +24,14 @@ func (a *Agent) Serve(ctx context.Context, s *protocol.Session) error {
 }
 
 func (a *Agent) serve(ctx context.Context, s *protocol.Session, timeout time.Duration) error {
+	var h protocol.Handler = a
+	if a.Wrap != nil {
+		h = a.Wrap(a)
+	}
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		s.Serve(ctx, a)
+		s.Serve(ctx, h)
 	}()
 	select {
 	case <-s.Done():

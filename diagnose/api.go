@@ -8,8 +8,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
+	"net"
 	"net/url"
 	"os"
 	"strings"
@@ -23,7 +23,7 @@ import (
 // socket checks whether the API server's port accepts connections.
 func (h prober) socket(as host.Credentials) link {
 	return func(ctx context.Context) *Finding {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", authority(as))
+		conn, err := h.Net().Dial(ctx, "tcp", authority(as))
 		if err != nil {
 			return found("api-socket", fmt.Sprintf("no connection from this host to %s: %s", authority(as), reason(ctx, err)))
 		}

@@ -32,6 +32,8 @@ type Host struct {
 	Now      func() time.Time
 	// Lookup returns a user by name; nil means user.Lookup.
 	Lookup func(name string) (*user.User, error)
+	// Network is nil for that of this process.
+	Network Network
 
 	state *state // that of the host this one is a copy of; see WithAPI
 	own   state
@@ -53,7 +55,7 @@ func (h *Host) shared() *state {
 // WithAPI returns a copy of the host with another API client.
 func (h *Host) WithAPI(api API) *Host {
 	return &Host{
-		Root: h.Root, Units: h.Units, Exec: h.Exec, Upstream: h.Upstream, API: api, Now: h.Now, Lookup: h.Lookup, state: h.shared(),
+		Root: h.Root, Units: h.Units, Exec: h.Exec, Upstream: h.Upstream, API: api, Now: h.Now, Lookup: h.Lookup, Network: h.Network, state: h.shared(),
 	}
 }
 
@@ -75,6 +77,17 @@ type Upstream interface {
 
 // Path returns the real path, below Root, of an absolute path of the host.
 func (h *Host) Path(p string) string { return filepath.Join(h.Root, p) }
+
+// Target is Path for a file that is read through its link: an absolute target is below Root, too.
+func (h *Host) Target(p string) string {
+	if filepath.Join("/", h.Root) == "/" {
+		return h.Path(p)
+	}
+	if target, err := os.Readlink(h.Path(p)); err == nil && filepath.IsAbs(target) && !strings.HasPrefix(target, h.Root) {
+		return h.Path(target)
+	}
+	return h.Path(p)
+}
 
 // Real resolves the symbolic links in a path of the host, like filepath.EvalSymlinks, but
 // the path and the targets of its links need not exist.

@@ -76,7 +76,7 @@ func idOf(f *os.File) (fileID, error) {
 
 // Sum returns the hex SHA-256 of a file of the host.
 func (h *Host) Sum(path string) (string, error) {
-	f, err := os.Open(h.Path(path))
+	f, err := os.Open(h.Target(path))
 	if err != nil {
 		return "", err
 	}

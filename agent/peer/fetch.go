@@ -13,7 +13,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"time"
 
@@ -131,9 +130,13 @@ func (s *share) request(ctx context.Context, f protocol.Fetch) (io.ReadCloser, e
 	}
 	r.Header.Set("Authorization", "Bearer "+f.Token)
 	// The grant has the host's address in the cluster, which the kernel may not choose by itself.
-	dialer := net.Dialer{Timeout: f.Timeout / 2, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(s.address, 0))}
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, f.Timeout/2)
+		defer cancel()
+		return s.host.Net().DialFrom(ctx, s.address, address)
+	}
 	transport := &http.Transport{
-		DialContext: dialer.DialContext, TLSClientConfig: s.client(f.Key), TLSHandshakeTimeout: 2 * f.Timeout,
+		DialContext: dial, TLSClientConfig: s.client(f.Key), TLSHandshakeTimeout: 2 * f.Timeout,
 		DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 4 << 10,
 	}
 	body := &paced{ctx: ctx, cancel: cancel, timeout: f.Timeout, credit: f.Timeout}

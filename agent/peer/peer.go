@@ -81,7 +81,7 @@ func (p *Peer) share(ctx context.Context, at netip.AddrPort, offers []protocol.O
 	if err != nil {
 		return err
 	}
-	s := &share{identity: id, address: at.Addr(), blobs: map[string]held{}, grants: map[netip.Addr]*grant{}}
+	s := &share{identity: id, host: p.Host, address: at.Addr(), blobs: map[string]held{}, grants: map[netip.Addr]*grant{}}
 	defer p.end(s)
 	state := protocol.Sharing{Key: id.key}
 	for _, o := range offers {
@@ -156,6 +156,7 @@ type held struct {
 // share is the state of one OpShare.
 type share struct {
 	identity
+	host    *host.Host
 	address netip.Addr
 
 	mu     sync.Mutex

@@ -45,8 +45,7 @@ func (s *share) grant(g protocol.Grant) error {
 }
 
 func (s *share) listen(ctx context.Context, at netip.AddrPort) error {
-	var config net.ListenConfig
-	l, err := config.Listen(ctx, "tcp", at.String())
+	l, err := s.host.Net().Listen(ctx, at)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,12 @@ type Writer struct {
 	stream io.Writer
 	mu     sync.Mutex
 	sent   bool
+	filter func(any) (any, error)
 }
+
+// Filter passes each value through f before it is sent; after an error it is not sent. It is for a
+// Handler that wraps another one.
+func (w *Writer) Filter(f func(v any) (any, error)) { w.filter = f }
 
 // Value sends the one answer of a call.
 func (w *Writer) Value(v any) error { return w.send(v, false) }
@@ -34,7 +39,12 @@ func (w *Writer) Value(v any) error { return w.send(v, false) }
 // Event sends one of many answers.
 func (w *Writer) Event(v any) error { return w.send(v, true) }
 
-func (w *Writer) send(v any, more bool) error {
+func (w *Writer) send(v any, more bool) (err error) {
+	if w.filter != nil {
+		if v, err = w.filter(v); err != nil {
+			return err
+		}
+	}
 	data, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode answer: %w", err)

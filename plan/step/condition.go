@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -132,13 +131,10 @@ func (r Resolves) Within() time.Duration { return r.Timeout }
 func (r Resolves) Do(context.Context, *host.Host) error { return never(r) }
 
 // Done sends one query, with a timeout of one second.
-func (r Resolves) Done(ctx context.Context, _ *host.Host) (bool, error) {
+func (r Resolves) Done(ctx context.Context, h *host.Host) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, network, r.Server.String())
-	}}
-	found, err := resolver.LookupHost(ctx, r.Name)
+	found, err := h.Net().Resolve(ctx, r.Server, r.Name)
 	return len(found) > 0, err
 }
 
@@ -158,8 +154,8 @@ func (a Answers) Within() time.Duration { return a.Timeout }
 func (a Answers) Do(context.Context, *host.Host) error { return never(a) }
 
 // Done sends one request over a new connection, with a timeout of two seconds.
-func (a Answers) Done(ctx context.Context, _ *host.Host) (bool, error) {
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func (a Answers) Done(ctx context.Context, h *host.Host) (bool, error) {
+	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: h.Net().Dial}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.URL, nil)
 	if err != nil {
 		return false, err

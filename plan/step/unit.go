@@ -98,14 +98,13 @@ func (u Unit) startedAfterInputs(_ context.Context, h *host.Host) (bool, error) 
 	}
 	for _, p := range u.inputs() {
 		// A program is a link to the version in use, and another version may be an old file.
-		for _, stat := range []func(string) (fs.FileInfo, error){os.Lstat, os.Stat} {
-			info, err := stat(h.Path(p))
-			if err != nil {
-				return false, err
-			}
-			if info.ModTime().After(boot) {
-				return false, nil
-			}
+		link, err := os.Lstat(h.Path(p))
+		if err != nil {
+			return false, err
+		}
+		file, err := os.Stat(h.Target(p))
+		if err != nil || link.ModTime().After(boot) || file.ModTime().After(boot) {
+			return false, err
 		}
 	}
 	return true, nil

@@ -181,8 +181,7 @@ func (c *Conn) stream(ctx context.Context) (net.Conn, error) {
 	case c.target.proxy != "":
 		return startProxy(c.target.proxy)
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, c.target.network, c.Address())
+	return c.options.Dial(ctx, c.target.network, c.Address())
 }
 
 // handshake logs in. It takes no context: closing the stream ends it.

@@ -5,6 +5,7 @@ package ssh
 import (
 	"cmp"
 	"context"
+	"net"
 	"time"
 )
 
@@ -35,11 +36,16 @@ type Options struct {
 	// Logf logs events that the operator should know of, such as a host key
 	// written on first contact. It may be nil.
 	Logf func(format string, args ...any)
+	// Dial opens the connection to a machine that has no bastion or ProxyCommand; nil connects over TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func (o Options) withDefaults() Options {
 	o.Timeout = cmp.Or(o.Timeout, 15*time.Second)
 	o.KeepAlive = cmp.Or(o.KeepAlive, 20*time.Second)
+	if o.Dial == nil {
+		o.Dial = (&net.Dialer{}).DialContext
+	}
 	if o.Logf == nil {
 		o.Logf = func(string, ...any) {}
 	}
