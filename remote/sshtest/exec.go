@@ -111,11 +111,15 @@ func (s *Server) session(user string, nc ssh.NewChannel) {
 			ok := ssh.Unmarshal(r.Payload, &text) == nil && s.config.Exec != nil
 			_ = r.Reply(ok, nil)
 			line, err := remote.Unline(text.Value)
-			if !ok || err != nil {
+			run, out := s.config.Exec, &output{Writer: ch}
+			if err != nil {
+				run, line = s.config.Foreign, text.Value
+				out.begin.Do(func() {})
+			}
+			if !ok || run == nil {
 				return
 			}
-			out := &output{Writer: ch}
-			s.exec(Call{
+			s.exec(run, Call{
 				User: user, Line: line, Stdin: ch, Stdout: out, Stderr: ch.Stderr(), Done: done, dir: s.config.Dir, raw: text.Value, out: out,
 			}, ch)
 		case "signal":
@@ -126,14 +130,14 @@ func (s *Server) session(user string, nc ssh.NewChannel) {
 	}
 }
 
-func (s *Server) exec(c Call, ch ssh.Channel) {
+func (s *Server) exec(run Exec, c Call, ch ssh.Channel) {
 	s.mu.Lock()
 	s.commands = append(s.commands, c.Line)
 	s.mu.Unlock()
 	s.work.Add(1)
 	go func() {
 		defer s.work.Done()
-		code := s.config.Exec(c)
+		code := run(c)
 		_, _ = c.out.Write(nil) // even if the command wrote nothing
 		if code < 0 {           // killed
 			_, _ = ch.SendRequest("exit-signal", false, ssh.Marshal(struct {

@@ -23,6 +23,7 @@ type Config struct {
 	MaxTries   int             // logins per connection before it is closed; 0 for the library's 6
 	Password   bool            // offer passwords instead of keys, and refuse all
 	Exec       Exec            // runs commands; nil refuses all
+	Foreign    Exec            // runs the commands of other clients than muster; nil refuses all
 	Dir        string          // working directory of commands
 	NoForward  bool            // refuse to forward, as AllowTcpForwarding no
 	Version    string          // version string; the library's if empty
@@ -58,11 +59,19 @@ func Start(t testing.TB, c Config) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Addr: l.Addr().String(), HostKeys: c.HostKeys, config: c, listener: l, conns: map[*faultyConn]bool{}, thaw: make(chan struct{})}
-	close(s.thaw)
+	s := New(c)
+	s.Addr, s.listener = l.Addr().String(), l
 	s.work.Add(1)
 	go s.accept()
 	t.Cleanup(s.Close)
+	return s
+}
+
+// New returns a server without a port, which gets its connections by Accept. The caller
+// sets the host keys, and closes the server.
+func New(c Config) *Server {
+	s := &Server{HostKeys: c.HostKeys, config: c, conns: map[*faultyConn]bool{}, thaw: make(chan struct{})}
+	close(s.thaw)
 	return s
 }
 
@@ -88,7 +97,9 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.listener.Close()
+	if s.listener != nil {
+		s.listener.Close()
+	}
 	s.Cut()
 	s.work.Wait()
 }
@@ -100,14 +111,17 @@ func (s *Server) accept() {
 		if err != nil {
 			return
 		}
-		f := s.wrap(c)
-		s.work.Add(1)
-		go func() {
-			defer s.work.Done()
-			defer f.Close()
-			s.serve(f)
-		}()
+		s.Accept(c)
 	}
+}
+
+// Accept serves a connection in the background, and closes it.
+func (s *Server) Accept(c net.Conn) {
+	f := s.wrap(c)
+	s.work.Go(func() {
+		defer f.Close()
+		s.serve(f)
+	})
 }
 
 func (s *Server) serverConfig() *ssh.ServerConfig {

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/muster-project/muster/host"
@@ -36,7 +35,7 @@ type API struct {
 	// Evictions counts the evictions that were asked for.
 	Evictions int
 
-	t       testing.TB
+	t       Failer
 	mu      sync.Mutex
 	bodies  map[string][]byte // what Put put
 	objects map[string]*object
@@ -52,7 +51,15 @@ type object struct {
 	version int
 }
 
-func newAPI(t testing.TB) *API {
+// Failer is the part of a test to which an API reports calls that it does not know.
+type Failer interface {
+	Helper()
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// NewAPI returns an API without objects.
+func NewAPI(t Failer) *API {
 	return &API{t: t, bodies: map[string][]byte{}, objects: map[string]*object{}, ends: map[string]time.Time{}, starts: map[string]time.Time{}}
 }
 
@@ -66,6 +73,19 @@ func (a *API) Object(path string) map[string]any {
 	}
 	return nil
 }
+
+// Clone returns another API with the same objects.
+func (a *API) Clone(t Failer) *API {
+	c := NewAPI(t)
+	c.version = a.version
+	for at, o := range a.objects {
+		c.objects[at] = o.clone()
+	}
+	return c
+}
+
+// Paths returns the paths of all objects, sorted.
+func (a *API) Paths() []string { return slices.Sorted(maps.Keys(a.objects)) }
 
 // Set changes a field by hand, as somebody else would.
 func (a *API) Set(path string, value any, field ...string) {
@@ -85,6 +105,9 @@ func (a *API) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, 
 		return nil, err
 	}
 	a.settle()
+	if strings.Contains(target.Path, "/pod") { // pods and their budgets
+		a.countHealthy()
+	}
 	switch c.Method {
 	case http.MethodGet:
 		return a.get(target)
@@ -279,7 +302,10 @@ func (o *object) owned(field string) bool {
 
 // json is the object as the server sends it, with what every write changes.
 func (o *object) json() ([]byte, error) {
-	c := o.clone()
+	c := object{fields: maps.Clone(o.fields)}
+	if meta, ok := c.fields["metadata"].(map[string]any); ok {
+		c.fields["metadata"] = maps.Clone(meta)
+	}
 	setField(c.fields, []string{"metadata", "resourceVersion"}, fmt.Sprint(o.version))
 	var managed []any
 	for _, manager := range slices.Sorted(maps.Keys(o.owners)) {

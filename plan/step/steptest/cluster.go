@@ -46,18 +46,23 @@ const replacementStarts = 2 * time.Second
 
 // settle lets the time that has passed take effect.
 func (a *API) settle() {
-	for at, o := range a.objects {
-		ends, ending := a.ends[at]
-		if ending && !time.Now().Before(ends) && len(o.list("metadata", "finalizers")) == 0 {
+	for at, ends := range a.ends {
+		if o := a.objects[at]; !time.Now().Before(ends) && len(o.list("metadata", "finalizers")) == 0 {
 			delete(a.objects, at)
 			delete(a.ends, at)
 		}
-		if starts, ok := a.starts[at]; ok && !time.Now().Before(starts) {
+	}
+	for at, starts := range a.starts {
+		if o := a.objects[at]; o != nil && !time.Now().Before(starts) {
 			setField(o.fields, []string{"status", "phase"}, "Running")
 			setField(o.fields, []string{"status", "conditions"}, ready("True"))
 			delete(a.starts, at)
 		}
 	}
+}
+
+// countHealthy writes the status of the budgets.
+func (a *API) countHealthy() {
 	for _, b := range a.collection("/apis/policy/v1/poddisruptionbudgets") {
 		if needs, ok := b.field("spec", "minAvailable").(float64); ok {
 			healthy, expected := a.healthy(b)
@@ -164,7 +169,7 @@ func (a *API) evict(at string, body []byte) ([]byte, error) {
 	if _, err := a.remove(at, eviction.DeleteOptions); err != nil {
 		return nil, err
 	}
-	a.settle() // the budget has one disruption less
+	a.countHealthy() // the budget has one disruption less
 	return []byte(`{"kind":"Status","status":"Success","code":201}`), nil
 }
 

@@ -42,7 +42,7 @@ func New(t testing.TB) *World {
 	w.Units = newUnits(w)
 	w.Exec = newExec(w)
 	w.Upstream = newUpstream(w)
-	w.API = newAPI(t)
+	w.API = NewAPI(t)
 	w.Host.Units, w.Host.Exec, w.Host.Upstream, w.Host.API = w.Units, w.Exec, w.Upstream, w.API
 	w.Boot(time.Now().Add(-time.Hour))
 	w.Write("/proc/self/mountinfo", 0o444, "21 1 254:0 / / rw,relatime shared:1 - ext4 /dev/vda rw\n")

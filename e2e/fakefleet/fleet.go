@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fakefleet is up to thousands of hosts in one process, for tests and benchmarks. Each is an
+// SSH server with the real agent behind it, on a directory of its own. What the agent calls is a model:
+// systemd, the kernel's parameters, containerd, etcd with its members and quorum, the API and a clock.
+//
+//	f, err := fakefleet.Start(fakefleet.Options{Dir: t.TempDir(), ControlPlanes: 3, Workers: 20})
+//	defer f.Close()
+//	report, err := f.Reach(ctx, cluster.Converge{}) // installs the cluster
+//
+//	c, err := f.Cluster(true) // for anything else of package cluster
+//	defer c.Pool.Close()
+//
+//	cmd := exec.Command("muster", "apply") // or the program
+//	cmd.Env = append(os.Environ(), f.Env()...)
+//
+// The hosts are named cp-1, cp-2, … and w-1, w-2, …. docs/fake-fleet.md describes what the model has
+// and lacks.
+package fakefleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"sync"
+	"time"
+
+	xssh "golang.org/x/crypto/ssh"
+
+	"github.com/muster-project/muster/internal/sshkey"
+	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/remote/sshtest"
+)
+
+// Options describe the machines of a fleet.
+type Options struct {
+	// Dir gets the files of the hosts and of the operator. A tmpfs is many times faster than a disk.
+	Dir                    string
+	ControlPlanes, Workers int
+	// From is the state in which as many machines were before; nil is that of a new operating system.
+	From *Snapshot
+	// Bundles is a directory in which fleets share their bundles; empty is one below Dir.
+	Bundles string
+	// InMemory is set for hosts without ports, as package testing/synctest needs them. Only
+	// Fleet.Cluster reaches them.
+	InMemory bool
+	// OwnDisks mounts a tmpfs for each host, which Machine.FillDisk needs. The process must be
+	// allowed to mount.
+	OwnDisks bool
+	// StartTime returns how long a service of a host takes to start; nil is no time.
+	StartTime func(host, unit string) time.Duration
+	// Foreign runs the commands of other SSH clients than muster; nil refuses them.
+	Foreign sshtest.Exec
+}
+
+// Point is a moment in the work of an agent, before or after a change of its host.
+type Point struct {
+	Host  string
+	What  string // a step, or a call that a step makes
+	After bool
+}
+
+func (p Point) String() string {
+	if p.After {
+		return fmt.Sprintf("%s after %q", p.Host, p.What)
+	}
+	return fmt.Sprintf("%s before %q", p.Host, p.What)
+}
+
+// Fleet is the machines, and the files of an operator who has them in an inventory.
+type Fleet struct {
+	Machines []*Machine // control planes first
+	// At is called at each point, unless it is nil. It may wait, until ctx ends, and cause faults. It
+	// is set while no agent runs.
+	At func(ctx context.Context, p Point)
+
+	options   Options
+	shape     Shape
+	byName    map[string]*Machine
+	byPort    map[string]*Machine // by the address of SSH
+	byAddress map[netip.Addr]*Machine
+	work      sync.WaitGroup
+
+	mu         sync.Mutex // of the whole model
+	closed     bool
+	latency    time.Duration
+	members    []*member
+	api        *steptest.API
+	violations []string
+	counts     Counts
+}
+
+// Counts are what has happened on all hosts since the start.
+type Counts struct {
+	Received, Sent int64 // bytes of SSH, as the hosts see them
+	Commands       int   // over SSH
+	Starts         int   // of services, by muster
+	Hashes         int   // of programs, by sha256sum
+	APIWrites      int   // by muster
+}
+
+// Start boots machines, and writes an inventory with all of them.
+func Start(o Options) (_ *Fleet, err error) {
+	o.Bundles = cmp.Or(o.Bundles, filepath.Join(o.Dir, "bundles"))
+	f := &Fleet{options: o, byName: map[string]*Machine{}, byPort: map[string]*Machine{}, byAddress: map[netip.Addr]*Machine{}}
+	f.api = steptest.NewAPI(failer{f})
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("start a fake fleet in %s: %w", o.Dir, errors.Join(err, f.Close()))
+		}
+	}()
+	line, err := sshkey.Create(f.KeyPath(), "fakefleet")
+	if err != nil {
+		return nil, err
+	}
+	operator, _, _, _, err := xssh.ParseAuthorizedKey([]byte(line))
+	if err != nil {
+		return nil, err
+	}
+	for i := range o.ControlPlanes + o.Workers {
+		name := fmt.Sprint("cp-", i+1)
+		if i >= o.ControlPlanes {
+			name = fmt.Sprint("w-", i+1-o.ControlPlanes)
+		}
+		m := &Machine{
+			Name: name, Root: filepath.Join(o.Dir, "hosts", name), fleet: f, index: i,
+			Address: netip.AddrFrom4([4]byte{198, 18, byte(i / 250), byte(i%250 + 1)}), // RFC 2544
+		}
+		f.Machines, f.byName[name] = append(f.Machines, m), m
+	}
+	for _, m := range f.Machines {
+		if err := errors.Join(m.create(), m.listen(operator)); err != nil {
+			return nil, err
+		}
+		f.byPort[m.SSH], f.byAddress[m.Address] = m, m
+	}
+	f.restoreCluster(o.From)
+	return f, errors.Join(f.writeKnownHosts(), f.Describe(Shape{ControlPlanes: o.ControlPlanes, Workers: o.Workers}))
+}
+
+// Close turns all machines off. Their files stay, unless they have disks of their own.
+func (f *Fleet) Close() error {
+	f.mu.Lock()
+	f.closed = true
+	f.mu.Unlock()
+	var errs []error
+	for _, m := range f.Machines {
+		errs = append(errs, m.destroy())
+	}
+	f.work.Wait()
+	return errors.Join(errs...)
+}
+
+// Machine returns a machine by its name, or nil.
+func (f *Fleet) Machine(name string) *Machine { return f.byName[name] }
+
+// SetLatency sets the round-trip time between the operator and each host, for new connections.
+func (f *Fleet) SetLatency(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.latency = d
+}
+
+// Counts returns what has happened so far.
+func (f *Fleet) Counts() Counts {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c := f.counts
+	for _, m := range f.Machines {
+		c.Received += m.received.Load()
+		c.Sent += m.sent.Load()
+	}
+	return c
+}
+
+// dial connects the operator to the SSH server of a machine, in memory.
+func (f *Fleet) dial(_ context.Context, _, address string) (net.Conn, error) {
+	m := f.byPort[address]
+	if m == nil {
+		return nil, refused(address)
+	}
+	return m.connect()
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/fakefleet"
+)
+
+func TestInstallRepeatReset(t *testing.T) {
+	f, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 3, Workers: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	state := func() fakefleet.State {
+		s, err := f.State()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	bare := state()
+	if err := f.Describe(fakefleet.Shape{ControlPlanes: 3, Workers: 2, More: "shareBundle: always"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Reach(t.Context(), cluster.Converge{}); err != nil {
+		t.Fatal(err)
+	}
+	if got := state()["w-2 unit kubelet.service"]; got != "active: true, on its current files: true" {
+		t.Errorf("kubelet of w-2: %q", got)
+	}
+
+	before, since := f.Counts(), time.Now()
+	report, err := f.Reach(t.Context(), cluster.Converge{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	written, err := f.Written(since)
+	if now := f.Counts(); err != nil || report.Changed > 0 || len(written) > 0 || now.Starts != before.Starts || now.APIWrites != before.APIWrites {
+		t.Errorf("the second run has changed %d steps and %q; counts %+v, before %+v: %v", report.Changed, written, now, before, err)
+	}
+
+	if _, err := f.Reach(t.Context(), cluster.Reset{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range append(state().Difference(bare), f.Violations()...) {
+		t.Error(line)
+	}
+}

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/templates"
+)
+
+// shell runs a command that muster sends over SSH.
+func (m *Machine) shell(c sshtest.Call) int {
+	p, exit := m.spawn()
+	defer exit()
+	var out []byte
+	var err error
+	if argv := split(c.Line); slices.Equal(argv, []string{templates.BinDir + "/muster-node", "serve"}) && m.exists(argv[0]) {
+		err = p.serve(c.Stdin, c.Stdout)
+	} else {
+		out, err = p.Run(p.life, c.Stdin, argv...)
+	}
+	_, _ = c.Stdout.Write(out) // fails if the client has left
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(c.Stderr, err)
+	code := steptest.ExitError(1)
+	if !errors.As(err, &code) && errors.Is(err, fs.ErrNotExist) {
+		return 127
+	}
+	return int(code)
+}
+
+// split is the inverse of remote.Quote.
+func split(line string) []string {
+	var words []string
+	var word strings.Builder
+	quoted, escaped := false, false
+	for _, c := range line + " " {
+		switch {
+		case escaped:
+			word.WriteRune(c)
+			escaped = false
+		case c == '\'':
+			quoted = !quoted
+		case !quoted && c == '\\':
+			escaped = true
+		case !quoted && c == ' ':
+			words = append(words, word.String())
+			word.Reset()
+		default:
+			word.WriteRune(c)
+		}
+	}
+	return words
+}
+
+// Run runs a program of the machine; see host.Exec. One that the model lacks is not installed.
+func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]byte, error) {
+	program, known := map[string]steptest.Program{
+		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.etcdctl, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
+		"sh": p.upload, "sha256sum": p.sha256sum, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
+		"kubernetes": checkSettings, "journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "true": prints(""),
+	}[path.Base(argv[0])]
+	if !known || path.IsAbs(argv[0]) && p.read(argv[0]) == "" {
+		return nil, fmt.Errorf("run %s: %w", argv[0], fs.ErrNotExist)
+	}
+	out, err := program(ctx, stdin, argv)
+	return []byte(out), err
+}
+
+func prints(text string) steptest.Program {
+	return func(context.Context, io.Reader, []string) (string, error) { return text, nil }
+}
+
+// checkSettings is a program of Kubernetes that step.Accepted runs. It accepts all settings, and ends at the
+// argument that is wrong on purpose.
+func checkSettings(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	if message, wrong := map[string]string{
+		"--controllers=no-such-controller":     `"no-such-controller" is not in the list of known controllers`,
+		"--max-requests-inflight=-1":           "--max-requests-inflight can not be negative value",
+		"--audit-log-path=/dev/null/audit.log": "mkdir /dev/null: not a directory",
+		"--exit-on-lock-contention":            "no lock file specified",
+	}[argv[len(argv)-1]]; wrong {
+		return "", fmt.Errorf("%w: %s", steptest.ExitError(1), message)
+	}
+	return "", nil
+}
+
+// nft has no tables.
+func nft(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	if slices.Contains(argv, "table") {
+		return "", steptest.ExitError(1)
+	}
+	return "", nil
+}
+
+func (p *process) cat(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	if file := argv[len(argv)-1]; p.exists(file) {
+		return p.read(file), nil
+	}
+	return "", steptest.ExitError(1)
+}
+
+func (p *process) sha256sum(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+	content, err := p.cat(ctx, nil, argv)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(content)), argv[1]), p.locked(func() error {
+		p.fleet.counts.Hashes++
+		return nil
+	})
+}
+
+// upload is the script of ssh.Conn.Upload or Download, whose arguments end with the path, the mode, the size and the sum.
+func (p *process) upload(ctx context.Context, stdin io.Reader, argv []string) (string, error) {
+	content, err := io.ReadAll(stdin)
+	if slices.Contains(argv, "muster-download") && err == nil {
+		content, err = p.curl(ctx, string(content))
+	} else if !slices.Contains(argv, "muster-upload") {
+		return "", fmt.Errorf("a fake host has no shell: %w", fs.ErrNotExist)
+	}
+	if sum := fmt.Sprintf("%x", sha256.Sum256(content)); err != nil || sum != argv[len(argv)-1] {
+		return sum, steptest.ExitError(65)
+	}
+	to := argv[len(argv)-4]
+	return "", p.change(ctx, "upload "+to, func() error { return p.files().WriteFile(to, 0o755, "", strings.NewReader(string(content))) })
+}
+
+var curlOptions = regexp.MustCompile(`url = "(.*)"\nheader = "Authorization: (.*)"`)
+
+// curl downloads a file from another host. It does not compare the server's key.
+func (p *process) curl(ctx context.Context, config string) ([]byte, error) {
+	options := curlOptions.FindStringSubmatch(config)
+	if options == nil {
+		return nil, errors.New("curl: no URL")
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, options[1], nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Authorization", options[2])
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{
+		DialContext:     func(ctx context.Context, _, to string) (net.Conn, error) { return p.DialFrom(ctx, p.Address, to) },
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
+	}}
+	answer, err := client.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	return io.ReadAll(answer.Body)
+}
+
+func (p *process) useradd(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+	return "", p.setUser(ctx, argv, true, 9) // useradd(8): the name is in use
+}
+
+func (p *process) userdel(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+	return "", p.setUser(ctx, argv, false, 6) // userdel(8): no such user
+}
+
+func (p *process) setUser(ctx context.Context, argv []string, exists bool, already steptest.ExitError) error {
+	name := argv[len(argv)-1]
+	return p.change(ctx, argv[0]+" "+name, func() error {
+		if p.users[name] == exists {
+			return already
+		}
+		if p.users[name] = true; !exists {
+			delete(p.users, name)
+		}
+		return nil
+	})
+}
+
+// ctr lists and imports images. Each is a file below containerd's directory.
+func (p *process) ctr(ctx context.Context, stdin io.Reader, argv []string) (string, error) {
+	file := func(ref string) string { return facts.ContainerdDir + "/" + url.PathEscape(ref) }
+	if state, err := p.State(ctx, templates.ContainerdService); err != nil || !state.Active {
+		return "", fmt.Errorf("containerd does not answer: %w", steptest.ExitError(1))
+	}
+	if slices.Contains(argv, "ls") {
+		ref, _, _ := strings.Cut(strings.TrimPrefix(argv[len(argv)-1], "name=="), ",")
+		listed, _, _ := strings.Cut(p.read(file(ref)), "\n")
+		return listed, nil
+	}
+	archive, err := io.ReadAll(stdin)
+	if err != nil {
+		return "", err
+	}
+	ref, _, _ := strings.Cut(string(archive), "\n")
+	return "", p.change(ctx, "import "+ref, func() error { return p.write(file(ref), 0o644, string(archive)) })
+}
+
+// kubectl knows `get --raw`.
+func (p *process) kubectl(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+	if !slices.Contains(argv, "--raw") {
+		return "", fmt.Errorf("kubectl on a fake host knows only get --raw: %w", errors.ErrUnsupported)
+	}
+	body, err := p.Call(ctx, phases.Cluster{}.AsAdmin(), host.Call{Method: http.MethodGet, Path: argv[len(argv)-1]})
+	return string(body), err
+}
+
+// etcdctl is muster-etcd.
+func (p *process) etcdctl(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	args := slices.DeleteFunc(slices.Clone(argv[1:]), func(arg string) bool {
+		return slices.Contains([]string{"--config", templates.EtcdConfigPath, "-o", "json"}, arg)
+	})
+	var report any
+	if err := p.locked(func() (err error) { report, err = p.musterEtcd(args); return err }); err != nil {
+		return "", err
+	}
+	text, err := json.Marshal(report)
+	return string(text), err
+}
+
+func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+	switch argv[1] {
+	case "daemon-reload", "show-environment":
+		return "", nil
+	case "restart":
+		return "", p.restart(ctx, argv[2:]...)
+	case "reboot":
+		time.AfterFunc(100*time.Millisecond, p.Reboot)
+		return "", nil
+	case "is-active":
+		var out strings.Builder
+		for _, name := range argv[2:] {
+			state, _ := p.State(ctx, name) // a process that was killed prints nothing
+			out.WriteString(map[bool]string{true: "active\n", false: "inactive\n"}[state.Active])
+		}
+		return out.String(), nil
+	}
+	if !slices.Equal(argv[1:], []string{"start", templates.BackupService}) {
+		return "", fmt.Errorf("systemctl %s on a fake host: %w", argv[1], errors.ErrUnsupported)
+	}
+	return "", p.change(ctx, "backup", func() error {
+		if !p.fleet.quorum() {
+			return steptest.ExitError(1)
+		}
+		return p.write(backupPath, 0o600, p.now().Format(time.RFC3339))
+	})
+}
+
+// Reboot turns the machine off and on again.
+func (m *Machine) Reboot() {
+	m.PowerOff()
+	if err := m.PowerOn(); err != nil {
+		m.fleet.mu.Lock()
+		defer m.fleet.mu.Unlock()
+		m.fleet.violate("boot %s: %v", m.Name, err)
+	}
+}
