@@ -82,6 +82,9 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 		}
 		names, sums = append(names, u.Name), append(sums, sum)
 	}
+	if err := mustRestart(h, names...); err != nil { // see Unit.Do
+		return err
+	}
 	slices.Reverse(names) // the one that stops first is named first, as systemctl sends one request for each
 	if _, err := h.Exec.Run(ctx, nil, "systemctl", "daemon-reload"); err != nil {
 		return err

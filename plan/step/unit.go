@@ -111,11 +111,14 @@ func (u Unit) startedAfterInputs(_ context.Context, h *host.Host) (bool, error) 
 }
 
 // Do restarts the unit, and then writes the stamp. After an interruption in between,
-// the next run restarts the unit again.
+// the next run restarts the unit again, also if that run returns to the former inputs.
 func (u Unit) Do(ctx context.Context, h *host.Host) error {
 	want, err := u.hash(h)
 	if err != nil {
 		return fmt.Errorf("hash inputs: %w", err)
+	}
+	if err := mustRestart(h, u.Name); err != nil {
+		return err
 	}
 	if err := h.Units.Restart(ctx, u.Name); err != nil {
 		return err

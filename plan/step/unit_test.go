@@ -3,6 +3,7 @@
 package step_test
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"testing"
@@ -80,17 +81,18 @@ func TestUnitCannotTellBoot(t *testing.T) {
 	}
 }
 
-// Do is cut between the restart and the stamp: the next run restarts once more
-// and then it is right.
+// Do is cut between the restart and the stamp: the next run restarts once more, also if it has the
+// former inputs.
 func TestUnitCutBeforeStamp(t *testing.T) {
 	w, u := started(t)
+	former := w.Read(appConf)
 	w.Write(appConf, 0o644, "port: 2\n")
-	w.Remove("/run/muster/units")
-	w.Write("/run/muster/units", 0o644, "") // where the folder of stamps should be
+	w.Host.Units = cutUnits{w.Units}
 	if err := u.Do(t.Context(), w.Host); err == nil {
-		t.Fatal("the stamp was written into a file")
+		t.Fatal("no error")
 	}
-	w.Remove("/run/muster")
+	w.Host.Units = w.Units
+	w.Write(appConf, 0o644, former)
 	done(t, w, u, false)
 	if err := u.Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
@@ -101,7 +103,14 @@ func TestUnitCutBeforeStamp(t *testing.T) {
 	}
 }
 
-// A unit that does not start leaves no stamp, so the next run tries again.
+// cutUnits restart a unit, and lose the answer.
+type cutUnits struct{ *steptest.Units }
+
+func (c cutUnits) Restart(ctx context.Context, name string) error {
+	return errors.Join(c.Units.Restart(ctx, name), context.Canceled)
+}
+
+// A unit that does not start leaves no valid stamp, so the next run tries again.
 func TestUnitBroken(t *testing.T) {
 	w, u := started(t)
 	w.Write(appConf, 0o644, "port: x\n")
