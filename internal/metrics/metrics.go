@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package metrics reads single metrics from the Prometheus text format. An API server
+// Package metrics writes gauges in the Prometheus text format, and reads single metrics from it. An API server
 // returns megabytes of it, all of which prometheus/common/expfmt would decode, and its
 // imports would make muster-node larger.
 package metrics

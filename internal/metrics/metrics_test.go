@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 
 	"github.com/muster-project/muster/internal/metrics"
 )
@@ -61,4 +62,18 @@ func FuzzLabels(f *testing.F) {
 			t.Errorf("%s: got %q", text.Bytes(), got)
 		}
 	})
+}
+
+func TestPrometheusReadsText(t *testing.T) {
+	const value = "a\"b\\c\nd\t"
+	text := metrics.Text(metrics.Gauge{Name: "none", Help: "None."},
+		metrics.Gauge{Name: "time", Help: "When.", Samples: []metrics.Sample{{Labels: map[string]string{"host": value}, Value: 1772366400}}})
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
+	if err != nil {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	if m := families["time"].GetMetric()[0]; m.GetLabel()[0].GetValue() != value || m.GetGauge().GetValue() != 1772366400 {
+		t.Errorf("got %v", m)
+	}
 }
