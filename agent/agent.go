@@ -65,9 +65,12 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		if r.Run != nil && r.Task != nil && !r.Check {
 			return a.Execute(ctx, *r.Run, *r.Task, r.Steps, w.Event)
 		}
+		if r.Check && r.Inspect {
+			return a.Apply(ctx, r.Steps, true, a.inspecting(ctx, r.Steps, w.Event))
+		}
 		return a.Apply(ctx, r.Steps, r.Check, w.Event)
-	case protocol.OpHistory, protocol.OpRunEnd:
-		return a.history(r, w)
+	case protocol.OpHistory, protocol.OpRunEnd, protocol.OpUndoable:
+		return a.history(ctx, r, w)
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)
@@ -159,6 +162,18 @@ func (a *Agent) check(ctx context.Context, steps step.List, emit func(any) error
 	return nil
 }
 
+// inspecting returns emit for the events of a check, to which it adds what each step would overwrite.
+func (a *Agent) inspecting(ctx context.Context, steps step.List, emit func(any) error) func(any) error {
+	return func(v any) error {
+		e, is := v.(step.Event)
+		if is && e.State == step.WouldChange {
+			e.Present, e.Difference = step.Inspect(ctx, a.Host, steps[e.Index])
+			return emit(e)
+		}
+		return emit(v)
+	}
+}
+
 // keeps reports whether a step would leave the content of what it touches as it is.
 func (a *Agent) keeps(ctx context.Context, s step.Step) bool {
 	k, may := s.(step.Keeper)
@@ -220,7 +235,7 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.agent.Journal.Intend(ctx, e.agent.Host, e.agent.kernel(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 	}
-	if err := e.task.Change(s); err != nil {
+	if err := e.task.Change(ctx, e.host(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("record the run: %w", err))
 	}
 	if err := e.do(ctx, s); err != nil {
@@ -239,7 +254,7 @@ func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 		return err
 	}
 	if _, last := s.(step.RemoveMuster); !done && !last {
-		_ = e.task.Change(s) // a host with a full disk can be reset, too
+		_ = e.task.Change(ctx, e.host(), s) // a host with a full disk can be reset, too
 	}
 	left, err := e.agent.undo(ctx, s)
 	if err != nil {

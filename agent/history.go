@@ -15,7 +15,7 @@ import (
 
 // Execute is Apply for a task of a run, which it records.
 func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, steps step.List, emit func(any) error) error {
-	task, err := a.records.Begin(a.Host, run, t)
+	task, err := a.records.Begin(a.Host, run, t, steps)
 	if err != nil {
 		return fmt.Errorf("record the run: %w", err)
 	}
@@ -33,13 +33,16 @@ func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, st
 }
 
 // history answers the calls about records of runs.
-func (a *Agent) history(r protocol.Request, w *protocol.Writer) error {
+func (a *Agent) history(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	switch {
 	case r.Op == protocol.OpHistory:
 		runs, err := records.Read(a.Host, r.Name, r.Count)
 		return answer(w, runs, err)
 	case r.Run == nil:
 		return errors.New("the request names no run")
+	case r.Op == protocol.OpUndoable:
+		u, err := records.Undoable(ctx, a.Host, r.Run.Undoes)
+		return answer(w, u, err)
 	}
 	return answer(w, protocol.Ack{}, a.records.End(a.Host, *r.Run, r.Keep))
 }

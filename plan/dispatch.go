@@ -25,8 +25,9 @@ type state struct {
 	begin      time.Duration
 	counts     map[step.State]int
 	would      []string
-	mayRestart bool     // with Runner.Check: a step would restart a service
-	drains     []string // with Runner.Check: nodes that would be drained
+	pending    []step.Event // of would
+	mayRestart bool         // with Runner.Check: a step would restart a service
+	drains     []string     // with Runner.Check: nodes that would be drained
 
 	holder    *holder // nil if it is in no lane
 	ask       bool    // first check on the host whether the task restarts a service

@@ -46,7 +46,8 @@ type TaskReport struct {
 	Task        Task
 	Begin, Took time.Duration // Begin since the run's start
 	Changed     int
-	WouldChange []string // with Runner.Check: steps that would change something, or whose state is unknown
+	WouldChange []string     // with Runner.Check: steps that would change something, or whose state is unknown
+	Pending     []step.Event // the events of WouldChange
 	// WouldRestart is set with Runner.Check if a step would restart a service that runs, or that is unknown, and
 	// WouldDrain are the nodes that the task would drain.
 	WouldRestart bool
@@ -62,7 +63,7 @@ func (r *run) report(p Plan) (Report, error) {
 		report.Changed += s.counts[step.Changed]
 		report.Unchanged += s.counts[step.Unchanged]
 		report.Tasks = append(report.Tasks, TaskReport{
-			Task: t, Begin: s.begin, Took: s.took, Changed: s.counts[step.Changed], WouldChange: s.would,
+			Task: t, Begin: s.begin, Took: s.took, Changed: s.counts[step.Changed], WouldChange: s.would, Pending: s.pending,
 			WouldRestart: s.mayRestart, WouldDrain: s.drains, Err: s.err,
 		})
 		if s.err != nil && !errors.Is(s.err, ErrNotRun) {

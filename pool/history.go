@@ -76,3 +76,15 @@ func (p *Pool) History(ctx context.Context, names []string, id string) (map[stri
 		return ask[[]history.Run](ctx, c, answerTimeout, protocol.Request{Op: protocol.OpHistory, Name: id, Count: budget})
 	})
 }
+
+// Undoable returns what each named host has for an undo of runs, which are given oldest first. The error joins one
+// *HostError for each host that is missing in the map.
+func (p *Pool) Undoable(ctx context.Context, names, runs []string) (map[string]step.Undoable, error) {
+	return collect(names, func(name string) (step.Undoable, error) {
+		c, err := p.Host(ctx, name)
+		if err != nil {
+			return step.Undoable{}, err
+		}
+		return ask[step.Undoable](ctx, c, answerTimeout, protocol.Request{Op: protocol.OpUndoable, Run: &history.Run{Undoes: runs}})
+	})
+}

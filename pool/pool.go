@@ -214,6 +214,18 @@ func (p *Pool) Agent(ctx context.Context, name string) (plan.Agent, error) {
 	return p.current(ctx, name)
 }
 
+// Inspecting is Agent for checks whose events have what each step would overwrite; see step.Inspect.
+func (p *Pool) Inspecting(ctx context.Context, name string) (plan.Agent, error) {
+	c, err := p.current(ctx, name)
+	return inspector{c}, err
+}
+
+type inspector struct{ conn *Conn }
+
+func (i inspector) Apply(ctx context.Context, steps step.List, check bool, each func(step.Event)) error {
+	return i.conn.send(ctx, protocol.Request{Op: protocol.OpApply, Steps: steps, Check: check, Inspect: true}, each)
+}
+
 func (p *Pool) current(ctx context.Context, name string) (*Conn, error) {
 	if p.rebooted.Load() {
 		p.forgetLost(name)

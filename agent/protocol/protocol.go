@@ -67,7 +67,8 @@ const (
 const (
 	OpRunEnd Op = "run-end" // Request.Run, with its outcome; Keep -> Ack
 	// Request.Name (the ID of a run; empty is all), Count (bytes that tasks may have) -> []history.Run, newest first
-	OpHistory Op = "history"
+	OpHistory  Op = "history"
+	OpUndoable Op = "undoable" // Request.Run.Undoes -> step.Undoable
 )
 
 // Calls that both sides make: muster-node sends them to muster, which forwards those about
@@ -87,6 +88,7 @@ type Request struct {
 	Operator    string                   `json:",omitempty"`
 	Steps       step.List                `json:",omitempty"`
 	Check       bool                     `json:",omitempty"`
+	Inspect     bool                     `json:",omitempty"` // with Check; see step.Inspect
 	Run         *history.Run             `json:",omitempty"`
 	Task        *history.Task            `json:",omitempty"`
 	Keep        bool                     `json:",omitempty"` // the record, although nothing was changed on the host

@@ -3,6 +3,7 @@
 package records
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ type record struct {
 	file    file   // has no number as long as it does not exist
 	pending []byte // lines that are not written yet
 	changed bool
+	order   int // of the last step.Inverse
 }
 
 // of returns the record of a run. The host has its file already if it was rebooted by the run.
@@ -63,11 +65,12 @@ func (r *Recorder) of(h *host.Host, run history.Run) (*record, error) {
 type Task struct {
 	record *record
 	id     history.TaskID
+	units  step.List // of the task, whose inverses are not saved yet
 	zero   time.Time // when the run began, by this host's monotonic clock
 }
 
 // Begin records the start of a task.
-func (r *Recorder) Begin(h *host.Host, run history.Run, t history.Task) (*Task, error) {
+func (r *Recorder) Begin(h *host.Host, run history.Run, t history.Task, steps step.List) (*Task, error) {
 	record, err := r.of(h, run)
 	if err != nil {
 		return nil, err
@@ -75,7 +78,7 @@ func (r *Recorder) Begin(h *host.Host, run history.Run, t history.Task) (*Task, 
 	record.mu.Lock()
 	defer record.mu.Unlock()
 	t.Begin, t.Unfinished = rounded(t.Begin), true
-	task := &Task{record, t.ID, time.Now().Add(-time.Duration(t.Begin * float64(time.Second)))}
+	task := &Task{record, t.ID, unitsOf(steps), time.Now().Add(-time.Duration(t.Begin * float64(time.Second)))}
 	return task, record.add(line{Task: &t, At: t.Begin})
 }
 
@@ -92,20 +95,37 @@ func Describe(s step.Step) string {
 	return s.String()
 }
 
-// Change records that a step is about to be executed. The first change of a run is on disk when it returns.
-func (t *Task) Change(s step.Step) error {
+// Change records that a step is about to be executed, and returns when the means to undo it are on disk.
+func (t *Task) Change(ctx context.Context, h *host.Host, s step.Step) error {
 	if t == nil {
 		return nil
 	}
-	r := t.record
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := r.add(line{Change: Describe(s), Of: t.id, At: t.now()}); err != nil {
+	if err := t.record.change(line{Change: Describe(s), Of: t.id, At: t.now()}); err != nil {
 		return err
 	}
-	err := r.write(!r.changed)
-	r.changed = r.changed || err == nil
-	return err
+	return t.keepInverses(ctx, h, s)
+}
+
+func (r *record) change(l line) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.add(l); err != nil {
+		return err
+	}
+	if r.changed {
+		return r.write(false)
+	}
+	// A record of a change without this directory means that the inverses were deleted.
+	if err := atomicfile.MkdirAll(r.host.Path(inverseDir(r.run.ID)), 0o700); err != nil {
+		return r.explain(err)
+	}
+	if err := r.write(true); err != nil {
+		return err
+	}
+	if r.changed = true; len(r.run.Undoes) > 0 {
+		return nil
+	}
+	return r.dropInverses()
 }
 
 // End records the end of the task, with the text of its error, or "".
@@ -144,7 +164,15 @@ func (r *Recorder) End(h *host.Host, run history.Run, keep bool) error {
 	if err := record.add(line{Run: &run}); err != nil {
 		return err
 	}
-	return record.write(true)
+	if err := record.write(true); err != nil || run.Outcome != history.Succeeded {
+		return err
+	}
+	for _, undone := range run.Undoes {
+		if history.IsID(undone) {
+			err = errors.Join(err, os.RemoveAll(h.Path(inverseDir(undone))))
+		}
+	}
+	return err
 }
 
 func installed(h *host.Host) bool {

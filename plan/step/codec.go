@@ -66,6 +66,7 @@ var kinds = map[string]reflect.Type{
 	"resolves":         reflect.TypeFor[Resolves](),
 	"retire-keys":      reflect.TypeFor[RetireKeys](),
 	"retired":          reflect.TypeFor[Retired](),
+	"revert":           reflect.TypeFor[Revert](),
 	"rollout":          reflect.TypeFor[Rollout](),
 	"running":          reflect.TypeFor[Running](),
 	"serves":           reflect.TypeFor[Serves](),

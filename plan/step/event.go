@@ -26,8 +26,11 @@ type Event struct {
 	Took  time.Duration
 	// Restarts is set by a check if the step would restart a running service, or if that is
 	// unknown.
-	Restarts bool     `json:",omitempty"`
-	Cause    string   `json:",omitempty"`
-	Evidence []string `json:",omitempty"`
-	Remedy   string   `json:",omitempty"` // what to do about it, if that is known
+	Restarts bool `json:",omitempty"`
+	// Present is a checksum of what the step would overwrite, and Difference how that would change, without secrets.
+	// They are set by a check that asks for them; see Inspect.
+	Present, Difference string   `json:",omitempty"`
+	Cause               string   `json:",omitempty"`
+	Evidence            []string `json:",omitempty"`
+	Remedy              string   `json:",omitempty"` // what to do about it, if that is known
 }

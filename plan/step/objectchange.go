@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/mask"
+)
+
+// fields are those of an API object, or of a part of it.
+type fields = map[string]any
+
+// changes compares the object with the result of a dry run. Its inverse applies the present values of the fields
+// that the step sets or removes, so fields of other clients stay as they are, and those that the step takes
+// from them get their values again.
+func (o Object) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	c := change{Target: Target{TargetObject, o.url("")}, forth: o}
+	if o.Manager != "" {
+		c.Name += " (" + o.Manager + ")"
+	}
+	before, after, err := o.dryRun(ctx, h)
+	if host.IsNotFound(err) {
+		c.back = NoObject{As: o.As, Path: o.Path, Name: o.Name}
+		return []change{c}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var applied fields
+	document, err := o.document(h)
+	if err = cmp.Or(err, yaml.Unmarshal(document, &applied)); err != nil {
+		return nil, err
+	}
+	old, errOld := json.Marshal(project(before, after, applied))
+	next, errNext := json.Marshal(project(after, before, applied))
+	if err := errors.Join(errOld, errNext); err != nil {
+		return nil, err
+	}
+	c.back = Object{As: o.As, Path: o.Path, Name: o.Name, YAML: string(old), Manager: o.Manager}
+	c.before, c.after = string(old), string(next)
+	return []change{c}, nil
+}
+
+// dryRun returns the object, and what Do would make of the same version of it.
+func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after fields, err error) {
+	for range objectTries {
+		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.url("")})
+		if err != nil {
+			return nil, nil, err
+		}
+		want, err := o.apply(ctx, h, "&dryRun=All")
+		if err != nil {
+			return nil, nil, err
+		}
+		if version(have) == version(want) {
+			before, errBefore := applicable(have)
+			after, errAfter := applicable(want)
+			return before, after, errors.Join(errBefore, errAfter)
+		}
+	}
+	return nil, nil, fmt.Errorf("%s: gave up after %d conflicts: another client keeps changing it", o, objectTries)
+}
+
+// applicable decodes an object without the fields that the API server writes.
+func applicable(object []byte) (fields, error) {
+	var all fields
+	dec := json.NewDecoder(strings.NewReader(string(object)))
+	dec.UseNumber()
+	if err := dec.Decode(&all); err != nil {
+		return nil, fmt.Errorf("decode object: %w", err)
+	}
+	delete(all, "status")
+	meta, _ := all["metadata"].(fields)
+	maps.DeleteFunc(meta, func(key string, _ any) bool {
+		return key != "name" && key != "namespace" && key != "labels" && key != "annotations"
+	})
+	return all, nil
+}
+
+// project returns the fields of an object that are in the applied document, or that differ in another version of
+// the object. A list that differs is taken as a whole.
+func project(object, other, applied fields) fields {
+	result := make(fields)
+	for key, value := range object {
+		wanted, isApplied := applied[key]
+		same := reflect.DeepEqual(value, other[key])
+		inner, isMap := value.(fields)
+		switch {
+		case same && isApplied:
+			result[key] = wanted // without defaults, and without what other clients have added
+		case same:
+		case isMap:
+			otherInner, _ := other[key].(fields)
+			appliedInner, _ := wanted.(fields)
+			result[key] = project(inner, otherInner, appliedInner)
+		default:
+			result[key] = value
+		}
+	}
+	return result
+}
+
+// readable returns an object in JSON as YAML, and the same without secrets.
+func readable(object string) (text, masked string, err error) {
+	safe, err := mask.JSON([]byte(object))
+	if err != nil {
+		return "", "", err
+	}
+	text, err = asYAML([]byte(object))
+	masked, errMasked := asYAML(safe)
+	return text, masked, errors.Join(err, errMasked)
+}
+
+func asYAML(document []byte) (string, error) {
+	var value any
+	if err := yaml.Unmarshal(document, &value); err != nil { // which keeps integers, unlike package json
+		return "", err
+	}
+	var text strings.Builder
+	enc := yaml.NewEncoder(&text)
+	enc.SetIndent(2)
+	err := errors.Join(enc.Encode(value), enc.Close())
+	return text.String(), err
+}
