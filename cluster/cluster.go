@@ -63,7 +63,7 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) { return Look(ctx,
 // Preview returns which steps of a plan would change something. It changes nothing
 // and waits for no condition.
 func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error) {
-	runner := plan.Runner{Agent: c.Pool.Agent, Check: true}
+	runner := plan.Runner{Agent: c.Pool.Inspecting, Check: true}
 	return runner.Run(ctx, p)
 }
 

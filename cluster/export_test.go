@@ -30,3 +30,6 @@ var ConnectivityWith = testConnectivity
 
 // BenchWith is Cluster.Bench with other connections than those of a pool.
 var BenchWith = benchNetwork
+
+// LastChange returns the runs that an Undo is about.
+var LastChange = lastChange

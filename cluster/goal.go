@@ -22,7 +22,7 @@ import (
 )
 
 // Goal is what a plan achieves: Converge, Remove, Replace, Maintain, Rolling, Recover, Restore,
-// UpgradeEtcd, DowngradeEtcd, RotateCA, RotateKeys, Reset, Sample, PutAside, Standby, EndStandby or StandDown.
+// UpgradeEtcd, DowngradeEtcd, RotateCA, RotateKeys, Undo, Reset, Sample, PutAside, Standby, EndStandby or StandDown.
 type Goal interface {
 	// validate returns what is wrong with the goal in any state of the cluster.
 	validate(inv inventory.Inventory) error
@@ -52,7 +52,7 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	}
 	p, err := g.plan(c, s)
 	if len(p.Tasks) > 0 {
-		p.Goal = goalName(s, g, p)
+		p.Goal = goalName(c.Inventory, s, g, p)
 	}
 	return p, err
 }

@@ -76,11 +76,13 @@ const (
 	goalApply   = "Apply"
 	goalInstall = "Install"
 	goalJoin    = "Join"
+	goalUpgrade = "Upgrade"
+	goalRoles   = "Roles"
 	goalAccept  = "AcceptUpgrade"
 )
 
 // goalName returns plan.Plan.Goal.
-func goalName(s State, g Goal, p plan.Plan) string {
+func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
 	converge, is := g.(Converge)
 	switch {
 	case !is:
@@ -91,6 +93,10 @@ func goalName(s State, g Goal, p plan.Plan) string {
 		return "EndStandby"
 	case converge.accepts(s):
 		return goalAccept
+	case s.Upgrades(inv):
+		return goalUpgrade
+	case Reinstalls(p) != "":
+		return goalRoles
 	case !s.New(p.Hosts()):
 		return goalApply
 	}

@@ -29,7 +29,8 @@ type State struct {
 	Nodes map[string]diagnose.Node
 	// APIServers are the versions of those that answer, by host.
 	APIServers map[string]APIVersion
-	Impact     Impact // of an upgrade; see Assess
+	Impact     Impact    // of an upgrade; see Assess
+	Undo       UndoState // see Assess
 	// Members are those of etcd; nil if none listed them.
 	Members []etcd.Member
 	Etcd    EtcdVersions

@@ -64,8 +64,11 @@ type Impact struct {
 }
 
 // Assess returns the state with the impact of a goal that upgrades the cluster, or accepts an
-// upgrade, if an API server answers. After a restore it adds the volumes of add-ons.
+// upgrade, if an API server answers. After a restore it adds the volumes of add-ons, and for Undo the last runs.
 func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err error) {
+	if _, undoes := g.(Undo); undoes {
+		return c.assessUndo(ctx, s)
+	}
 	converge, is := g.(Converge)
 	if converge.Restored {
 		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool); err != nil {

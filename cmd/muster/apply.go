@@ -23,6 +23,8 @@ type runFlags struct {
 	clusterFlags
 	output string
 	yes    bool // does not ask before a host loses a role
+	// verify returns why a state must not be changed; it may be nil.
+	verify func(cluster.State) error
 }
 
 func (f *runFlags) add(cmd *cobra.Command) {
@@ -70,10 +72,11 @@ func newApplyCommand(s streams) *cobra.Command {
 	var whole bool
 	var goal cluster.Converge
 	cmd := &cobra.Command{
-		Use:   "apply [HOST...]",
+		Use:   "apply [HOST... | FILE]",
 		Short: "Make the cluster, or some of its hosts, as the inventory says",
 		Long: "Makes the cluster, or the named hosts of it, as the inventory says: installs what is missing, mends what was changed, and restarts " +
 			"only what has to be. `muster plan` says beforehand what that is.\n\n" +
+			"With the FILE of `muster plan -o FILE` it does exactly that. If anything has changed since, it lists what, and changes nothing; the exit code is 8 then.\n\n" +
 			"If the version of Kubernetes in the inventory has changed, all hosts are upgraded in turn, after a backup: each node is drained before. `muster rollback` returns to the version before.\n\n" +
 			"A bundle with the next minor version of etcd upgrades its members first, in a run of its own.\n\n" +
 			"A host that loses a role is drained, reset and installed again, after a question.\n\n" +
@@ -93,17 +96,28 @@ func newApplyCommand(s streams) *cobra.Command {
 			if slices.Contains(goal.DeleteData, catalogue.Logs) {
 				fmt.Fprintln(s.err, buffersStay) //nolint:errcheck // progress that is not read is no fault
 			}
+			switch then, err := c.savedPlan(hosts); {
+			case err != nil:
+				return err
+			case then != nil:
+				return c.applySaved(cmd.Context(), *then, goal, flags)
+			}
 			return c.converge(cmd.Context(), hosts, goal, flags)
 		},
 	}
 	flags.add(cmd)
-	addDrain(cmd, &goal.Drain)
+	addConverge(cmd, &goal)
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&whole, "all", false, "change nothing unless every host can be reached")
+	return cmd
+}
+
+// addConverge adds the flags that change what apply does.
+func addConverge(cmd *cobra.Command, goal *cluster.Converge) {
+	addDrain(cmd, &goal.Drain)
 	cmd.Flags().BoolVar(&goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
 	cmd.Flags().StringSliceVar(&goal.DeleteData, "delete-data", nil, "delete the data of these `add-ons`, which are switched off")
 	cmd.Flags().BoolVar(&goal.StartStopped, "start-stopped", false, "start a cluster that a switchover has stopped at this site; it must not run at the other one")
-	cmd.Flags().BoolVar(&whole, "all", false, "change nothing unless every host can be reached")
-	return cmd
 }
 
 const buffersStay = "Logs that were not delivered stay in the buffer of each node (/var/lib/muster-logs by default): delete its files there."
@@ -165,6 +179,9 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 		return err
 	}
 	have, p, err := s.prepare(ctx, hosts, g)
+	if err == nil && flags.verify != nil {
+		err = flags.verify(have)
+	}
 	if err != nil {
 		return untouched(err)
 	}

@@ -195,7 +195,7 @@ func backupKeyPath() (string, error) {
 }
 
 // chooseBackupKey sets the key of backups where neither the inventory nor a control plane
-// has one. It writes a new one to the operator's disk only for a run that changes hosts.
+// has one. It writes a new one to the operator's disk only for a run that changes hosts, or a saved plan.
 func (s *session) chooseBackupKey(have cluster.State) error {
 	if len(s.Inventory.Backup.Recipients)+len(have.BackupRecipients()) > 0 {
 		return nil
@@ -205,7 +205,7 @@ func (s *session) chooseBackupKey(have cluster.State) error {
 		return err
 	}
 	var created bool
-	if s.BackupKey, created, err = backup.OperatorKey(path, s.Pool.Locked); err != nil {
+	if s.BackupKey, created, err = backup.OperatorKey(path, s.Pool.Locked || s.saves); err != nil {
 		return err
 	}
 	if created {

@@ -47,6 +47,7 @@ type session struct {
 	file  string    // the inventory
 	// wanted is the version of Kubernetes in the inventory, which a rollback changes.
 	wanted string
+	saves  bool // a plan, for a later run
 	// follow is called with the progress of each run; nil if it is shown nowhere else.
 	follow func(*runProgress)
 }

@@ -26,7 +26,7 @@ func newFleetCommand(s streams) *cobra.Command {
 			"there may be several, and without any it is the current directory.\n\n" +
 			"`labels: {site: berlin}` in an inventory file labels the cluster, and `--select site=berlin` selects it.",
 	}
-	cmd.AddCommand(newFleetStatusCommand(s), newFleetCheckCommand(s), newFleetPlanCommand(s), newFleetApplyCommand(s), newFleetCertsCommand(s),
+	cmd.AddCommand(newFleetStatusCommand(s), newFleetCheckCommand(s), newFleetPlanCommand(s), newFleetDriftCommand(s), newFleetApplyCommand(s), newFleetCertsCommand(s),
 		newFleetVulnerabilitiesCommand(s), newFleetExecCommand(s))
 	return cmd
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/muster-project/muster/internal/vulnerability/vulnerabilitytest"
 	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote/sshtest"
 	"github.com/muster-project/muster/templates"
@@ -62,8 +63,11 @@ type fakeNode struct {
 	programs  string       // what `muster-node programs` prints; empty: it has no such command
 	images    string       // address of its registry; empty: it has none
 	// objects are those of the API, by the end of the path of their list, as JSON.
-	objects map[string]json.RawMessage
-	cluster string // that the host belongs to once it is installed; empty: demo
+	objects  map[string]json.RawMessage
+	runs     []history.Run
+	command  string // of the last run
+	undoable step.Undoable
+	cluster  string // that the host belongs to once it is installed; empty: demo
 }
 
 // fitHost passes every check.
@@ -217,6 +221,10 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 		return w.Value(n.reach(r.Ports))
 	case protocol.OpApply:
 		return n.apply(ctx, r, w)
+	case protocol.OpHistory:
+		return w.Value(slices.DeleteFunc(slices.Clone(n.runs), func(run history.Run) bool { return r.Name != "" && run.ID != r.Name }))
+	case protocol.OpUndoable:
+		return w.Value(n.undoable)
 	case protocol.OpPod:
 		return w.Value(diagnose.Pod{Addresses: []netip.Addr{netip.MustParseAddr("10.244.0.7")}})
 	case protocol.OpPodReach:
@@ -294,6 +302,9 @@ func (n *fakeNode) measure(loads []connectivity.Load) []connectivity.Speed {
 func (n *fakeNode) apply(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	if !r.Check && !n.wasLocked {
 		return errors.New("changed without a lock")
+	}
+	if r.Run != nil {
+		n.command = r.Run.Command + ": " + r.Run.Goal
 	}
 	for i, s := range r.Steps {
 		if _, waits := s.(step.Condition); waits && r.Check {
@@ -394,7 +405,7 @@ type fleetKey struct{}
 
 // node HOST breaks STEP has a step fail, `node HOST hangs STEP` has it end only
 // with the command, `node HOST sticks STEP` not even then. `node HOST mends` takes
-// that back, `node HOST forgets STEP` undoes a step, `node HOST cluster NAME` has it belong to another cluster than demo, `node HOST facts JSON` changes facts, `node HOST secretive` has it say none, `node HOST units STATE` has all its units be in that state, `node HOST programs JSON` has it list these programs, `node HOST nodes JSON` has the API list nodes of these names, `node HOST objects JSON` has it list these objects, `node HOST unlisted NAME` has
+// that back, `node HOST forgets STEP` undoes a step, `node HOST cluster NAME` has it belong to another cluster than demo, `node HOST facts JSON` changes facts, `node HOST runs JSON` and `node HOST undoable JSON` set its records, `node HOST secretive` has it say none, `node HOST units STATE` has all its units be in that state, `node HOST programs JSON` has it list these programs, `node HOST nodes JSON` has the API list nodes of these names, `node HOST objects JSON` has it list these objects, `node HOST unlisted NAME` has
 // the cluster report a node of that name, `node HOST blocked [PORT]` keeps it from
 // reaching ports of others, `node HOST registry` starts the registry of the cluster, and `node HOST serves` starts an API server that other hosts can
 // connect to.
@@ -429,6 +440,13 @@ func fakeNodeCmd(ts *testscript.TestScript, _ bool, args []string) {
 		n.programs = args[2]
 	case "objects":
 		ts.Check(json.Unmarshal([]byte(args[2]), &n.objects))
+	case "runs":
+		ts.Check(json.Unmarshal([]byte(args[2]), &n.runs))
+	case "undoable":
+		n.undoable = step.Undoable{}
+		ts.Check(json.Unmarshal([]byte(args[2]), &n.undoable))
+	case "command": // prints that of the last run
+		fmt.Fprint(ts.Stdout(), n.command)
 	case "secretive":
 		n.secretive = true
 	case "units":
@@ -470,21 +488,4 @@ func wholeBundle(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	return a.Files[0].SHA256
-}
-
-// ctrl-c HOST waits until the host hangs and interrupts the program that runs
-// in the background.
-func ctrlC(ts *testscript.TestScript, _ bool, args []string) {
-	n := ts.Value(fleetKey{}).(map[string]*fakeNode)[args[0]]
-	n.mu.Lock()
-	hung := n.hung
-	n.mu.Unlock()
-	select {
-	case <-hung:
-	case <-time.After(time.Minute):
-		ts.Fatalf("%s was not asked for the step that hangs", args[0])
-	}
-	for _, cmd := range ts.BackgroundCmds() {
-		ts.Check(cmd.Process.Signal(os.Interrupt))
-	}
 }

@@ -86,10 +86,10 @@ func (f *fleetFlags) plan(ctx context.Context, s streams, clusters []fleet.Clust
 }
 
 // summarize returns a forecast without the state of the hosts, and what would keep apply from beginning.
-func (s *session) summarize(f forecast) (*clusterPlan, error) {
-	p := &clusterPlan{planJSON: newPlanJSON(f.report), version: s.Inventory.Kubernetes, findings: unfit(f.obstacle), backupKey: s.BackupKey != "", loses: cluster.Reinstalls(f.plan)}
+func (s *session) summarize(f cluster.Forecast) (*clusterPlan, error) {
+	p := &clusterPlan{planJSON: newPlanJSON(f.Report), version: s.Inventory.Kubernetes, findings: unfit(f.Obstacle), backupKey: s.BackupKey != "", loses: cluster.Reinstalls(f.Plan)}
 	var from []string
-	for _, server := range f.have.APIServers {
+	for _, server := range f.State.APIServers {
 		if server.Version != s.Inventory.Kubernetes {
 			from = append(from, server.Version)
 		}
@@ -97,11 +97,11 @@ func (s *session) summarize(f forecast) (*clusterPlan, error) {
 	if len(from) > 0 {
 		p.version = slices.Min(from) + " to " + p.version
 	}
-	p.absent = f.have.Unreachable(slices.Sorted(maps.Keys(f.have.LeftOut))...)
+	p.absent = f.State.Unreachable(slices.Sorted(maps.Keys(f.State.LeftOut))...)
 	if n := preflight.Errors(p.findings); n > 0 {
 		return p, reportedError{&preflightError{errors: n}}
 	}
-	return p, f.obstacle
+	return p, f.Obstacle
 }
 
 // printPlans prints a row for each cluster, with its wave if waves has any, and below them what else is to be known.

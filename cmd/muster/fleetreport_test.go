@@ -50,7 +50,7 @@ func TestFleetReports(t *testing.T) {
 	unreached := answer[clusterPlan]{Cluster: member("rome"), err: &ssh.UnreachableError{}}
 	plans := []answer[clusterPlan]{
 		answered("berlin-edge-0017", clusterPlan{version: "1.36.8 to 1.37.3", planJSON: planJSON{
-			Tasks: []plannedTask{{"a", []string{"x", "y"}}, {"b", []string{"z"}}}, Restarts: []string{"cp-1", "w-1"}, Drains: []string{"w-1"},
+			Tasks: []plannedTask{{Task: "a", Changes: []string{"x", "y"}}, {Task: "b", Changes: []string{"z"}}}, Restarts: []string{"cp-1", "w-1"}, Drains: []string{"w-1"},
 		}, loses: "w-1 loses a role: its pods move to other nodes, then it leaves the cluster and joins again"}, nil),
 		answered("paris", clusterPlan{version: "1.37.3", findings: findings()[:1]}, nil), unreached,
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/pool"
 )
 
@@ -76,7 +77,8 @@ func reportOf(tasks ...plan.TaskReport) plan.Report {
 func TestPrintPlan(t *testing.T) {
 	r := reportOf(
 		plan.TaskReport{Task: plan.Task{Host: "cp-1", Phase: "etcd", Part: "install"}},
-		plan.TaskReport{Task: plan.Task{Host: "cp-1", Phase: "etcd"}, WouldChange: []string{"file /etc/muster/etcd.yaml", "unit etcd.service"}},
+		plan.TaskReport{Task: plan.Task{Host: "cp-1", Phase: "etcd"}, WouldChange: []string{"file /etc/muster/etcd.yaml", "unit etcd.service"},
+			Pending: []step.Event{{Text: "file /etc/muster/etcd.yaml", Difference: "@@ -1,2 +1,2 @@\n name: cp-1\n-heartbeat: 100ms\n+heartbeat: 200ms\n"}, {Text: "unit etcd.service"}}},
 	)
 	for name, print := range map[string]func(*bytes.Buffer) error{
 		"plan.text":         func(b *bytes.Buffer) error { return printPlan(b, r) },

@@ -11,93 +11,89 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/saved"
 )
 
 func newPlanCommand(s streams) *cobra.Command {
 	var flags clusterFlags
-	var output string
+	var goal cluster.Converge
+	output := planOutput{format: "text"}
 	cmd := &cobra.Command{
 		Use:   "plan [HOST...]",
 		Short: "Print what apply would change, and change nothing",
-		Long:  "Prints what apply would change, and changes nothing. Hosts that cannot be reached are left out and named; the exit code is 6 then.",
+		Long: "Prints what apply would change, with the differences of files and objects, and changes nothing. Hosts that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
+			"With -o FILE it also saves the plan: `muster apply FILE` does exactly that, or nothing.",
 		RunE: func(cmd *cobra.Command, hosts []string) error {
+			if output.file != "" {
+				if err := saved.Replaceable(output.file); err != nil {
+					return err
+				}
+			}
 			c, err := flags.open(s, false)
 			if err != nil {
 				return err
 			}
 			defer c.close()
-			c.LeaveOut = cluster.Absent
-			return c.preview(cmd.Context(), cluster.Converge{Hosts: hosts, Ignore: flags.ignore, Drain: leave.Drain{Timeout: drainTimeout}}, output)
+			c.LeaveOut, c.saves = cluster.Absent, output.file != ""
+			goal.Hosts, goal.Ignore = hosts, flags.ignore
+			return c.preview(cmd.Context(), goal, output)
 		},
 	}
 	flags.add(cmd)
 	flags.addIgnore(cmd)
-	addOutput(cmd, &output)
+	addConverge(cmd, &goal)
+	cmd.Flags().VarP(&output, "output", "o", "text or json, or a file in which the plan is saved")
 	return cmd
 }
 
-// forecast is what apply would do.
-type forecast struct {
-	have   cluster.State
-	plan   plan.Plan
-	report plan.Report // of Preview
-	// obstacle would keep apply from doing it; nil if there is none.
-	obstacle error
-}
-
 // forecast returns which steps would change something.
-func (s *session) forecast(ctx context.Context, g cluster.Converge) (f forecast, err error) {
+func (s *session) forecast(ctx context.Context, g cluster.Converge) (f cluster.Forecast, err error) {
 	if err := s.validate(g, g.Hosts, g.Ignore); err != nil {
 		return f, err
 	}
-	if f.have, err = s.observe(ctx, g.Hosts...); err != nil {
+	have, err := s.observe(ctx, g.Hosts...)
+	if err != nil {
 		return f, err
 	}
-	s.warnLeftOut(f.have)
-	if f.have, err = s.Assess(ctx, f.have, g); err != nil {
+	s.warnLeftOut(have)
+	if have, err = s.Assess(ctx, have, g); err != nil {
 		return f, err
 	}
-	if err := s.chooseBackupKey(f.have); err != nil {
+	if err := s.chooseBackupKey(have); err != nil {
 		return f, err
 	}
-	f.plan, f.obstacle = s.Plan(f.have, g)
-	if len(f.plan.Tasks) == 0 && f.obstacle != nil {
-		return f, f.obstacle
-	}
-	if s.UpgradesEtcd(f.have, g) {
-		first, err := s.Plan(f.have, cluster.UpgradeEtcd{})
-		if err != nil {
-			return f, err
-		}
-		f.plan = f.plan.Following(first.Tasks)
-	}
-	f.report, err = s.Preview(ctx, f.plan)
-	return f, err
+	return s.Forecast(ctx, have, g)
 }
 
 // preview prints which steps would change something, and what would keep apply from
-// doing them.
-func (s *session) preview(ctx context.Context, g cluster.Converge, output string) error {
+// doing them. It saves the plan unless there is such an obstacle.
+func (s *session) preview(ctx context.Context, g cluster.Converge, output planOutput) error {
 	f, err := s.forecast(ctx, g)
 	if err != nil {
 		return err
 	}
-	if preflight.Errors(unfit(f.obstacle)) == 0 { // which explainUnfit prints
-		if err := s.announce(f.have, g); err != nil {
+	if preflight.Errors(unfit(f.Obstacle)) == 0 { // which explainUnfit prints
+		if err := s.announce(f.State, g); err != nil {
 			return err
 		}
 	}
-	s.warn(cluster.Reinstalls(f.plan))
-	s.warnUnlisted(cluster.Unlisted(s.Inventory, f.have.Nodes, f.have.Members))
-	if output == "json" {
-		err = printPlanJSON(s.out, f.report)
+	s.warn(cluster.Reinstalls(f.Plan))
+	s.warnUnlisted(cluster.Unlisted(s.Inventory, f.State.Nodes, f.State.Members))
+	if output.format == "json" {
+		err = printPlanJSON(s.out, f.Report)
 	} else {
-		err = printPlan(s.out, f.report)
+		err = printPlan(s.out, f.Report)
 	}
-	return errors.Join(err, s.explainUnfit(f.obstacle), cluster.LeftOut(f.plan))
+	switch {
+	case output.file == "" || err != nil:
+	case f.Obstacle != nil:
+		s.warn("the plan is not saved, as it cannot be applied")
+	default:
+		err = s.save(f, g, output.file)
+	}
+	return errors.Join(err, s.explainUnfit(f.Obstacle), cluster.LeftOut(f.Plan))
 }
 
 // unfit returns the findings of an UnfitError.
@@ -110,22 +106,12 @@ func unfit(err error) []preflight.Finding {
 }
 
 func printPlan(out io.Writer, r plan.Report) error {
-	changes := 0
-	for _, t := range r.Tasks {
-		if len(t.WouldChange) == 0 {
-			continue
-		}
-		fmt.Fprintln(out, t.Task.ID())
-		for _, w := range t.WouldChange {
-			fmt.Fprintln(out, "  +", w)
-		}
-		changes += len(t.WouldChange)
-	}
+	changes := newPlanJSON(r).changes()
 	if changes == 0 {
 		_, err := fmt.Fprintf(out, "Everything is as the inventory says: %d steps are right, nothing would change.\n", r.Unchanged)
 		return err
 	}
-	_, err := fmt.Fprintf(out, "%s would change something, %d are right.\n", plural(changes, "step"), r.Unchanged)
+	_, err := fmt.Fprintf(out, "%s%s would change something, %d are right.\n", describeChanges(r, true), plural(changes, "step"), r.Unchanged)
 	return err
 }
 
@@ -133,6 +119,8 @@ func printPlan(out io.Writer, r plan.Report) error {
 type plannedTask struct {
 	Task    plan.ID  `json:"task"`
 	Changes []string `json:"changes"`
+	// Differences has those of files and objects, unified and without secrets, by the text in Changes.
+	Differences map[string]string `json:"differences,omitempty"`
 }
 
 // planJSON is what `muster plan -o json` prints.
@@ -148,8 +136,14 @@ type planJSON struct {
 func newPlanJSON(r plan.Report) planJSON {
 	p := planJSON{Schema: "muster/plan/v1", Right: r.Unchanged, Tasks: []plannedTask{}, Restarts: r.Restarts(), Drains: r.Drains()}
 	for _, t := range r.Tasks {
+		differences := make(map[string]string)
+		for _, e := range t.Pending {
+			if e.Difference != "" {
+				differences[e.Text] = e.Difference
+			}
+		}
 		if len(t.WouldChange) > 0 {
-			p.Tasks = append(p.Tasks, plannedTask{t.Task.ID(), t.WouldChange})
+			p.Tasks = append(p.Tasks, plannedTask{t.Task.ID(), t.WouldChange, differences})
 		}
 	}
 	return p

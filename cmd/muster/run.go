@@ -29,6 +29,8 @@ const (
 	exitUnreachable = 4 // a host could not be reached or entered, or was lost
 	exitStep        = 5 // a step on a host failed
 	exitPartial     = 6 // all was done but on hosts that could not be reached
+	exitDrift       = 7 // the cluster differs from its inventory
+	exitStale       = 8 // a saved plan is out of date
 	exitInterrupted = 130
 )
 
@@ -81,9 +83,9 @@ func newRootCommand(s streams) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add("cluster", newInitCommand(s), newJoinCommand(s), newApplyCommand(s), newRollbackCommand(s), newPhaseCommand(s), newSampleCommand(s), newKubeconfigCommand(s), newSecretsCommand(s), newAddonsCommand(s), newImagesCommand(s), newRemoveCommand(s), newReplaceCommand(s), newMaintenanceCommand(s), newRollingCommand(s), newRestoreCommand(s), newStandbyCommand(s), newResetCommand(s), newSSHSetupCommand(s))
+	add("cluster", newInitCommand(s), newJoinCommand(s), newApplyCommand(s), newUndoCommand(s), newRollbackCommand(s), newPhaseCommand(s), newSampleCommand(s), newKubeconfigCommand(s), newSecretsCommand(s), newAddonsCommand(s), newImagesCommand(s), newRemoveCommand(s), newReplaceCommand(s), newMaintenanceCommand(s), newRollingCommand(s), newRestoreCommand(s), newStandbyCommand(s), newResetCommand(s), newSSHSetupCommand(s))
 	add("fleet", newFleetCommand(s), newUICommand(s))
-	add("look", newCheckCommand(s), newPortsCommand(s), newPlanCommand(s), newHistoryCommand(s), newStatusCommand(s), newDiagnoseCommand(s), newTestCommand(s), newBenchCommand(s), newSupportCommand(s), newExplainCommand(s), newNetnsCommand(s), newCaptureCommand(s), newEtcdCommand(s), newBackupCommand(s), newCertsCommand(s), newVulnerabilitiesCommand(s))
+	add("look", newCheckCommand(s), newPortsCommand(s), newPlanCommand(s), newDriftCommand(s), newHistoryCommand(s), newStatusCommand(s), newDiagnoseCommand(s), newTestCommand(s), newBenchCommand(s), newSupportCommand(s), newExplainCommand(s), newNetnsCommand(s), newCaptureCommand(s), newEtcdCommand(s), newBackupCommand(s), newCertsCommand(s), newVulnerabilitiesCommand(s))
 	add("supply", newInventoryCommand(s), newBundleCommand(s), newLabCommand(s))
 	root.AddCommand(newVersionCommand(s), newVerifyCommand(s))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
@@ -253,6 +255,7 @@ func flatten(err error) []error {
 
 func exitCode(err error) int {
 	var coder exitCoder
+	var drift *cluster.DriftError
 	switch {
 	case errors.As(err, &coder):
 		return coder.ExitCode()
@@ -262,7 +265,11 @@ func exitCode(err error) int {
 		return exitUnreachable
 	case is[*plan.Error](err):
 		return exitStep
-	case is[*cluster.LeftOutError](err):
+	case errors.As(err, &drift) && len(drift.Drifted) > 0:
+		return exitDrift
+	case is[*cluster.StaleError](err):
+		return exitStale
+	case is[*cluster.LeftOutError](err), drift != nil:
 		return exitPartial
 	}
 	return exitError
@@ -270,7 +277,7 @@ func exitCode(err error) int {
 
 // firstCode returns the one of some exit codes that docs/exit-codes.md has first.
 func firstCode(codes []int) int {
-	for _, code := range []int{exitInterrupted, exitPreflight, exitInventory, exitUnreachable, exitStep, exitPartial, exitError} {
+	for _, code := range []int{exitInterrupted, exitPreflight, exitInventory, exitUnreachable, exitStep, exitDrift, exitStale, exitPartial, exitError} {
 		if slices.Contains(codes, code) {
 			return code
 		}

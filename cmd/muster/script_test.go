@@ -184,3 +184,20 @@ func looked(ts *testscript.TestScript, _ bool, _ []string) {
 		}
 	}
 }
+
+// ctrl-c HOST waits until the host hangs and interrupts the program that runs
+// in the background.
+func ctrlC(ts *testscript.TestScript, _ bool, args []string) {
+	n := ts.Value(fleetKey{}).(map[string]*fakeNode)[args[0]]
+	n.mu.Lock()
+	hung := n.hung
+	n.mu.Unlock()
+	select {
+	case <-hung:
+	case <-time.After(time.Minute):
+		ts.Fatalf("%s was not asked for the step that hangs", args[0])
+	}
+	for _, cmd := range ts.BackgroundCmds() {
+		ts.Check(cmd.Process.Signal(os.Interrupt))
+	}
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/pool"
+)
+
+// Drift is how a cluster differs from its inventory.
+type Drift struct {
+	Cluster string    `json:"cluster"`
+	Time    time.Time `json:"time"`
+	Hosts   int       `json:"hosts"` // of the inventory
+	// Drifted has what differs, by host: steps that are not done, other programs than the bundle's, and that the
+	// inventory lacks the host.
+	Drifted map[string][]string `json:"drifted"`
+	// Unknown has why a host, or a step on it, could not be checked. The host may be in Drifted too.
+	Unknown map[string]string `json:"unknown"`
+	// Report has the differences of the steps.
+	Report plan.Report `json:"-"`
+}
+
+// Drift compares the cluster with the inventory. It takes no lock and changes no host: it does not even upload muster-node.
+// With an error all hosts that it has not compared are Unknown.
+func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
+	d := Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}}
+	c.Pool.Guest = true
+	c.LeaveOut = func(inventory.Host, error) bool { return true }
+	s, err := c.Observe(ctx)
+	d.addLeftOut(s)
+	if err == nil {
+		err = s.own(c.Inventory, c.Names())
+	}
+	if err == nil {
+		s, err = c.Assess(ctx, s, g)
+	}
+	var f Forecast
+	if err == nil {
+		f, err = c.Forecast(ctx, s, g)
+	}
+	d.addReport(f.Report)
+	for _, name := range Unlisted(c.Inventory, s.Nodes, s.Members) {
+		d.Drifted[name] = []string{"it is part of the cluster, and not in the inventory"}
+	}
+	if len(f.Report.Tasks) > 0 { // whose errors are in Unknown
+		return d, context.Cause(ctx)
+	}
+	for _, name := range s.remaining(c.Names()) {
+		d.Unknown[name] = "it was not compared"
+	}
+	if ctx.Err() == nil && (errors.Is(err, pool.ErrOtherRelease) || errors.Is(err, pool.ErrNotInstalled)) {
+		return d, nil // no plan can be made without these hosts, which are in Drifted
+	}
+	return d, err
+}
+
+func (d *Drift) addLeftOut(s State) {
+	for name, err := range s.LeftOut {
+		switch {
+		case errors.Is(err, pool.ErrOtherRelease):
+			d.Drifted[name] = []string{"it has the programs of another bundle"}
+		case errors.Is(err, pool.ErrNotInstalled):
+			d.Drifted[name] = []string{"it is not installed"}
+		default:
+			d.Unknown[name] = err.Error()
+		}
+	}
+}
+
+func (d *Drift) addReport(r plan.Report) {
+	d.Report = r
+	for _, t := range r.Tasks {
+		host := t.Task.About()
+		if t.Err != nil {
+			d.Unknown[host] = cmp.Or(d.Unknown[host], t.Err.Error())
+		}
+		for _, e := range t.Pending {
+			if e.State == step.Unknown {
+				d.Unknown[host] = cmp.Or(d.Unknown[host], fmt.Sprintf("%s: %s", e.Text, e.Cause))
+			} else {
+				d.Drifted[host] = append(d.Drifted[host], e.Text)
+			}
+		}
+	}
+}
+
+// Err returns a *DriftError unless all hosts are known to be as the inventory says.
+func (d Drift) Err() error {
+	if len(d.Drifted)+len(d.Unknown) == 0 {
+		return nil
+	}
+	return &DriftError{slices.Sorted(maps.Keys(d.Drifted)), slices.Sorted(maps.Keys(d.Unknown))}
+}
+
+// DriftError names the hosts that differ from the inventory, and those of which that is not known.
+type DriftError struct{ Drifted, Unknown []string }
+
+func (e *DriftError) Error() string {
+	drifted := "drift on " + ShortList(e.Drifted) + ": `muster apply` removes it, or edit the inventory file to keep it"
+	unknown := ShortList(e.Unknown) + " could not be checked completely, and may have drifted"
+	switch {
+	case len(e.Unknown) == 0:
+		return drifted
+	case len(e.Drifted) == 0:
+		return unknown
+	}
+	return drifted + "; " + unknown
+}

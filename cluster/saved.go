@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/saved"
+	"github.com/muster-project/muster/version"
+)
+
+// Forecast is what `muster apply` would do.
+type Forecast struct {
+	State  State
+	Plan   plan.Plan   // with the upgrade of etcd, which is a run of its own
+	Report plan.Report // of Preview
+	// Obstacle would keep the plan from being run; nil if there is none.
+	Obstacle error
+}
+
+// Forecast returns which steps for a goal would change something. It changes nothing.
+func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, error) {
+	f := Forecast{State: s}
+	f.Plan, f.Obstacle = c.Plan(s, g)
+	if len(f.Plan.Tasks) == 0 && f.Obstacle != nil {
+		return f, f.Obstacle
+	}
+	if c.UpgradesEtcd(s, g) {
+		first, err := c.Plan(s, UpgradeEtcd{})
+		if err != nil {
+			return f, err
+		}
+		f.Plan = f.Plan.Following(first.Tasks)
+	}
+	var err error
+	f.Report, err = c.Preview(ctx, f.Plan)
+	return f, err
+}
+
+// Origin returns what a plan for a goal is made from. It connects to no host.
+func (c *Cluster) Origin(g Converge) saved.Origin {
+	o := saved.Origin{
+		Cluster: c.Inventory.Cluster, Version: version.Version, Bundle: c.Pool.Bundle.Version(),
+		Inventory: fmt.Sprintf("%x", sha256.Sum256(c.Source)), Hosts: append([]string{}, g.Hosts...), Flags: []string{"--timeout=" + g.Drain.Timeout.String()},
+	}
+	for _, flag := range []struct {
+		set  bool
+		text string
+	}{
+		{g.Drain.DeleteLocalData, "--delete-local-data"},
+		{g.Drain.DeleteUnmanaged, "--delete-unmanaged"},
+		{g.AcceptUpgrade, "--accept-upgrade"},
+		{len(g.DeleteData) > 0, "--delete-data=" + strings.Join(g.DeleteData, ",")},
+		{g.StartStopped, "--start-stopped"},
+	} {
+		if flag.set {
+			o.Flags = append(o.Flags, flag.text)
+		}
+	}
+	return o
+}
+
+// Save returns the description of a forecast for a file.
+func (c *Cluster) Save(f Forecast, g Converge) (saved.Plan, error) {
+	machines := make(map[string]string)
+	for name, facts := range f.State.Facts {
+		machines[name] = facts.Machine
+	}
+	return saved.New(c.Origin(g), machines, f.Report)
+}
+
+// Verify returns a *StaleError unless the plan for a state and a goal would change exactly what a saved one has. The
+// result stays true for as long as the pool has the locks of the hosts.
+func (c *Cluster) Verify(ctx context.Context, then saved.Plan, s State, g Converge) error {
+	f, err := c.Forecast(ctx, s, g)
+	if err != nil {
+		return err
+	}
+	now, err := c.Save(f, g)
+	if err != nil {
+		return err
+	}
+	return Stale(then.Compare(now))
+}
+
+// StaleError has what has changed since a plan was saved.
+type StaleError struct{ Changes []saved.Change }
+
+// Stale returns a *StaleError, or nil without changes.
+func Stale(changes []saved.Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	return &StaleError{changes}
+}
+
+func (e *StaleError) Error() string {
+	const most = 30
+	lines := []string{"the saved plan is out of date:"}
+	for _, c := range e.Changes[:min(len(e.Changes), most)] {
+		lines = append(lines, "  "+strings.TrimPrefix(ShortList(c.Hosts)+": "+c.What, ": "))
+	}
+	if more := len(e.Changes) - most; more > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more", more))
+	}
+	return strings.Join(append(lines, "  next: save the plan again with `muster plan -o FILE`, and review it"), "\n")
+}

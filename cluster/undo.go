@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/all"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Undo restores what the last run has changed, together with the runs directly before it that have not succeeded
+// and that it has continued. After an undo that has not ended it continues that one, and after one that has, its
+// plan has no tasks. It needs a state from Assess. The error of Plan is an *UndoError if the runs cannot be undone.
+type Undo struct{}
+
+// UndoState is what the hosts have for an Undo.
+type UndoState struct {
+	Runs  []history.Run // that are undone, oldest first
+	Hosts map[string]step.Undoable
+}
+
+func (u UndoState) ids() []string {
+	ids := make([]string, len(u.Runs))
+	for i, r := range u.Runs {
+		ids[i] = r.ID
+	}
+	return ids
+}
+
+// UndoError is why a run cannot be undone, and what to do instead.
+type UndoError struct {
+	Run    history.Run
+	Reason string
+}
+
+func (e *UndoError) Error() string {
+	return fmt.Sprintf("run %s (%s) cannot be undone: %s", e.Run.ID, cmp.Or(e.Run.Command, e.Run.Goal), e.Reason)
+}
+
+func (c *Cluster) assessUndo(ctx context.Context, s State) (State, error) {
+	hosts := s.remaining(c.Names())
+	byHost, err := c.Pool.History(ctx, hosts, "")
+	if err != nil {
+		return s, err
+	}
+	if s.Undo.Runs = lastChange(history.Merge(byHost)); len(s.Undo.Runs) > 0 {
+		s.Undo.Hosts, err = c.Pool.Undoable(ctx, hosts, s.Undo.ids())
+	}
+	return s, err
+}
+
+// lastChange returns the runs that an Undo is about, oldest first, from a history.
+func lastChange(runs []history.Run) []history.Run {
+	last := slices.IndexFunc(runs, func(r history.Run) bool { return r.Changed > 0 })
+	if last < 0 {
+		return nil
+	}
+	chain := []history.Run{runs[last]}
+	if undone := runs[last].Undoes; len(undone) > 0 {
+		chain = slices.DeleteFunc(slices.Clone(runs), func(r history.Run) bool { return !slices.Contains(undone, r.ID) })
+	} else {
+		for _, r := range runs[last+1:] {
+			if r.Outcome == history.Succeeded || slices.Contains(apart, r.Goal) {
+				break
+			}
+			chain = append(chain, r)
+		}
+	}
+	slices.Reverse(chain)
+	return chain
+}
+
+// apart are the goals whose runs no other run continues.
+var apart = []string{"Undo", "Rolling", "Maintain", "PutAside", "Sample"}
+
+const applyAgain = "take the change out of the inventory file, and run `muster apply`"
+
+// goalReasons has why runs for a goal cannot be undone. Those for Converge, and for no goal, depend on their steps.
+var goalReasons = map[string]string{
+	goalApply:       "",
+	"":              "",
+	goalInstall:     "it has installed the cluster: `muster reset` removes it",
+	goalJoin:        "hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out",
+	goalUpgrade:     "it has changed the version of Kubernetes, which needs drains and an order of its own: `muster rollback` returns from an upgrade, and `muster apply` from a rollback",
+	goalAccept:      "the cluster may have objects now that the version before cannot read: only `muster restore` of a backup from before returns to it",
+	goalRoles:       "hosts have left the cluster and joined with other roles: " + applyAgain,
+	"UpgradeEtcd":   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the version before",
+	"DowngradeEtcd": "it has downgraded etcd and its data: `muster apply` upgrades it again",
+	"Remove":        "hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again",
+	"Replace":       "the former machine is refused for good: `muster remove HOST` takes the new one out",
+	"Recover":       "it has removed members from etcd: `muster replace HOST` restores each of them",
+	"Reset":         "it has deleted data of the cluster: `muster reset` completes it, and `muster restore BACKUP` creates the cluster again",
+	"Restore":       "it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup",
+	"RotateCA":      "it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again",
+	"RotateKeys":    "it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again",
+	"Rolling":       "muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`",
+	"Maintain":      "it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods",
+	"PutAside":      "it has put aside what another cluster had left: `muster reset` restores it",
+	"Sample":        "it has started a Deployment: delete it with kubectl",
+	"Standby":       standbyReason,
+	"EndStandby":    standbyReason,
+	"StandDown":     standbyReason,
+}
+
+const standbyReason = "it has changed which site runs the cluster or is ready to: see docs/operations/second-site.md"
+
+// stepReasons has why steps cannot be undone.
+var stepReasons = map[step.Reason]string{
+	step.ReasonMembers:  "has changed the members of the cluster or their networks: `muster remove HOST` takes a host out; for other changes " + applyAgain,
+	step.ReasonKeys:     "has replaced a key or a password, and former ones are not kept: " + applyAgain,
+	step.ReasonPrograms: "has replaced a program, which may have converted its data: run `muster apply --bundle BUNDLE` with the former bundle",
+	step.ReasonAddons:   "has changed which objects add-ons have, and these may have data: use `muster addons enable` or `muster addons disable`",
+	step.ReasonData:     "has created an object whose deletion deletes pods or data: " + applyAgain,
+}
+
+func (Undo) validate(inventory.Inventory) error { return nil }
+
+func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
+	var servers []string
+	for _, h := range c.Inventory.Hosts {
+		if serves(h) { // they know of all runs, and have to be undone alike
+			servers = append(servers, h.Name)
+		}
+	}
+	if err := cmp.Or(s.own(c.Inventory, c.Names()), s.Unreachable(servers...)); err != nil {
+		return plan.Plan{}, err
+	}
+	u := s.Undo
+	if len(u.Runs) == 0 {
+		return plan.Plan{}, errors.New("no host has a record of a run that has changed something, so there is nothing to undo")
+	}
+	if err := u.refusal(); err != nil {
+		return plan.Plan{}, err
+	}
+	targets := make(map[string][]step.Target)
+	for name, h := range u.Hosts {
+		targets[name] = h.Targets
+	}
+	p := all.Undo(c.phases(s), u.ids(), targets)
+	p.LeftOut = slices.Sorted(maps.Keys(s.LeftOut))
+	return p, nil
+}
+
+// refusal returns why the runs cannot be undone, or nil. Hosts with the same reason are named together.
+func (u UndoState) refusal() error {
+	for _, r := range u.Runs {
+		if reason, known := goalReasons[r.Goal]; !known || reason != "" {
+			return &UndoError{r, cmp.Or(reason, "only runs of `muster apply` can be")}
+		}
+	}
+	hosts := make(map[string][]string) // by reason
+	for _, name := range slices.Sorted(maps.Keys(u.Hosts)) {
+		if reason := hostReason(u.Hosts[name]); reason != "" {
+			hosts[reason] = append(hosts[reason], name)
+		}
+	}
+	var errs []error
+	for _, reason := range slices.Sorted(maps.Keys(hosts)) {
+		errs = append(errs, &UndoError{u.Runs[len(u.Runs)-1], "on " + ShortList(hosts[reason]) + ", " + reason})
+	}
+	return errors.Join(errs...)
+}
+
+func hostReason(h step.Undoable) string {
+	switch {
+	case h.Later != "":
+		return fmt.Sprintf("run %s came after it, although the clocks of the operators say otherwise: %s", h.Later, applyAgain)
+	case h.Obstacle != nil:
+		return fmt.Sprintf("the step %q %s", h.Obstacle.Step, cmp.Or(stepReasons[h.Obstacle.Reason], "has no inverse: "+applyAgain))
+	case h.Missing != "":
+		return fmt.Sprintf("the state before run %s is not kept any more: %s", h.Missing, applyAgain)
+	case len(h.Changed) > 0:
+		var targets []string
+		for _, t := range h.Changed {
+			targets = append(targets, t.String())
+		}
+		return ShortList(targets) + " was changed after the run, and that change would be lost: `muster plan` shows it; to overwrite it, " + applyAgain
+	}
+	return ""
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Limits of what is printed of a plan. `muster plan HOST` and -o json have the rest.
+const (
+	mostEqualTasks     = 3  // more are printed as one
+	mostDifferences    = 3  // of one step of such tasks
+	mostDifferingLines = 60 // of one difference
+)
+
+// describeChanges returns the steps of a check that would change something, with their differences, and with unknown
+// also those whose state could not be read.
+func describeChanges(r plan.Report, unknown bool) string {
+	d := description{shown: make(map[string]plan.ID)}
+	for _, equal := range equalTasks(r.Tasks, unknown) {
+		if len(equal) > mostEqualTasks {
+			d.tasks(equal)
+			continue
+		}
+		for i := range equal {
+			d.tasks(equal[i : i+1])
+		}
+	}
+	return d.String()
+}
+
+// equalTasks groups tasks whose changes differ only in the name of their host.
+func equalTasks(tasks []plan.TaskReport, unknown bool) [][]plan.TaskReport {
+	var groups [][]plan.TaskReport
+	index := make(map[string]int)
+	for _, t := range tasks {
+		t.Pending = slices.DeleteFunc(slices.Clone(t.Pending), func(e step.Event) bool { return e.State == step.Unknown && !unknown })
+		if len(t.Pending) == 0 {
+			continue
+		}
+		key := t.Task.Phase + "/" + t.Task.Part
+		for _, e := range t.Pending {
+			key += "\n" + e.Text
+		}
+		key = fmt.Sprint(len(t.Pending), anyHost(t, key))
+		if _, known := index[key]; !known {
+			index[key], groups = len(groups), append(groups, nil)
+		}
+		groups[index[key]] = append(groups[index[key]], t)
+	}
+	return groups
+}
+
+func anyHost(t plan.TaskReport, text string) string {
+	return strings.ReplaceAll(text, t.Task.About(), "\x00")
+}
+
+// description is the text of a plan's changes.
+type description struct {
+	strings.Builder
+	shown map[string]plan.ID // the first task with a difference, by its signature
+}
+
+// tasks adds tasks with equal steps as one.
+func (d *description) tasks(equal []plan.TaskReport) {
+	first := equal[0]
+	fmt.Fprint(d, first.Task.ID())
+	if len(equal) > 1 {
+		var others []string
+		for _, t := range equal[1:] {
+			others = append(others, t.Task.About())
+		}
+		fmt.Fprint(d, ", and the same for ", cluster.ShortList(others))
+	}
+	fmt.Fprintln(d)
+	for i, e := range first.Pending {
+		fmt.Fprintln(d, "  +", e.Text)
+		d.differences(equal, i)
+	}
+}
+
+// differences adds those of one step of equal tasks.
+func (d *description) differences(equal []plan.TaskReport, i int) {
+	var order []string
+	bySignature := make(map[string][]plan.TaskReport)
+	for _, t := range equal {
+		if s := signature(t, t.Pending[i]); s != "" {
+			if bySignature[s] == nil {
+				order = append(order, s)
+			}
+			bySignature[s] = append(bySignature[s], t)
+		}
+	}
+	for _, s := range order[:min(len(order), mostDifferences)] {
+		tasks := bySignature[s]
+		if len(tasks) < len(equal) {
+			var hosts []string
+			for _, t := range tasks {
+				hosts = append(hosts, t.Task.About())
+			}
+			fmt.Fprintf(d, "    on %s:\n", cluster.ShortList(hosts))
+		}
+		if before, shown := d.shown[s]; shown {
+			fmt.Fprintf(d, "      (as in %s)\n", before)
+			continue
+		}
+		d.shown[s] = tasks[0].Task.ID()
+		d.lines(tasks[0].Pending[i].Difference)
+	}
+	if more := len(order) - mostDifferences; more > 0 {
+		fmt.Fprintf(d, "    and %s, which `muster plan HOST` shows\n", plural(more, "other difference"))
+	}
+}
+
+// signature returns the lines that a step adds or removes, or "" if it has no difference.
+func signature(t plan.TaskReport, e step.Event) string {
+	if e.Difference == "" {
+		return ""
+	}
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(e.Difference)), func(line string) bool { return line[0] == ' ' || line[0] == '@' })
+	return anyHost(t, e.Text+"\n"+strings.Join(lines, ""))
+}
+
+func (d *description) lines(difference string) {
+	lines := strings.Split(strings.TrimSuffix(difference, "\n"), "\n")
+	for _, line := range lines[:min(len(lines), mostDifferingLines)] {
+		fmt.Fprintln(d, strings.TrimRight("      "+line, " "))
+	}
+	if more := len(lines) - mostDifferingLines; more > 0 {
+		fmt.Fprintf(d, "      (%s, which -o json has)\n", plural(more, "more line"))
+	}
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/plan/saved"
+)
+
+// planOutput is the value of `muster plan -o`: a format, or the file in which the plan is saved.
+type planOutput struct{ format, file string }
+
+func (o *planOutput) String() string { return o.format }
+func (o *planOutput) Type() string   { return "format|FILE" }
+
+// Set refuses other plain words, as they are more likely to be meant as formats.
+func (o *planOutput) Set(s string) error {
+	switch {
+	case s == "text" || s == "json":
+		o.format = s
+	case strings.ContainsAny(s, "./"):
+		o.file = s
+	default:
+		return fmt.Errorf("there are text and json; the name of a file needs a dot or a slash, as in %s.plan", s)
+	}
+	return nil
+}
+
+// save writes a forecast to a file.
+func (s *session) save(f cluster.Forecast, g cluster.Converge, path string) error {
+	p, err := s.Save(f, g)
+	if err != nil {
+		return err
+	}
+	if err := p.Write(path); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.err, "Saved. `muster apply %s` does this, unless something has changed by then.\n", quoted(path))
+	return err
+}
+
+// savedPlan returns the plan that the arguments of `muster apply` name, or nil if they are hosts.
+func (s *session) savedPlan(args []string) (*saved.Plan, error) {
+	for _, arg := range args {
+		_, isHost := s.Inventory.Host(arg)
+		p, err := saved.Read(arg)
+		_, missing := os.Stat(arg)
+		switch {
+		case isHost && err == nil:
+			return nil, fmt.Errorf("%s is both a host and a saved plan: write ./%s for the plan, or rename the file", arg, arg)
+		case isHost, isFile(arg) && err != nil, missing != nil && !strings.Contains(arg, "/") && !strings.HasSuffix(arg, ".plan"):
+			continue // validate explains those that are no hosts
+		case err != nil:
+			return nil, err
+		case len(args) > 1:
+			return nil, fmt.Errorf("%s is a saved plan, which has its hosts: name nothing else with it", arg)
+		}
+		return &p, nil
+	}
+	return nil, nil
+}
+
+// applySaved does what a saved plan has, or nothing. The hosts stay locked from the comparison to the end of the run.
+func (s *session) applySaved(ctx context.Context, then saved.Plan, g cluster.Converge, flags runFlags) error {
+	g.Hosts = then.Hosts
+	if err := cluster.Stale(then.Origin.Compare(s.Origin(g))); err != nil {
+		return errors.Join(err, cluster.ErrNothingChanged)
+	}
+	flags.verify = func(have cluster.State) error { return s.Verify(ctx, then, have, g) }
+	return s.converge(ctx, g.Hosts, g, flags)
+}
