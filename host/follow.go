@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // StreamAPI also returns responses without an end, such as watches.
@@ -20,7 +22,9 @@ type StreamAPI interface {
 }
 
 // Follow lists the objects of a path, which may have a query, and then passes on each event until
-// the watch ends: by itself, or with its connection. An event is ADDED, MODIFIED or DELETED.
+// its connection breaks, or the server no longer has the events. An event is ADDED, MODIFIED or DELETED.
+// A watch that the server ends is continued without another list: if each node listed all nodes
+// then, the load would grow with the square of their number.
 func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path string, replace func([]T), update func(event string, object T)) error {
 	query := path + "?"
 	if strings.Contains(path, "?") {
@@ -31,9 +35,27 @@ func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path stri
 		return fmt.Errorf("list %s: %w", path, err)
 	}
 	replace(all)
-	stream, err := api.Stream(ctx, as, Call{Method: http.MethodGet, Path: query + "watch=1&timeoutSeconds=600&resourceVersion=" + version})
+	for {
+		begun := time.Now()
+		if version, err = watch(ctx, api, as, query, version, update); err != nil {
+			return fmt.Errorf("watch %s: %w", path, err)
+		}
+		if version == "" || time.Since(begun) < shortWatch {
+			return nil
+		}
+	}
+}
+
+// shortWatch is the time below which a watch is not continued: the caller pauses before the next attempt.
+const shortWatch = 10 * time.Second
+
+// watch passes on events after a version. It returns the version from which to continue, or "" if there is none.
+func watch[T any](ctx context.Context, api StreamAPI, as Credentials, query, version string, update func(event string, object T)) (string, error) {
+	// Nodes that have started together should not stay in step. Bookmarks keep the version recent.
+	query += fmt.Sprintf("watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s", 300+rand.IntN(300), url.QueryEscape(version))
+	stream, err := api.Stream(ctx, as, Call{Method: http.MethodGet, Path: query})
 	if err != nil {
-		return fmt.Errorf("watch %s: %w", path, err)
+		return "", err
 	}
 	defer stream.Close()
 	dec := json.NewDecoder(stream)
@@ -42,20 +64,27 @@ func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path stri
 			Type   string
 			Object json.RawMessage
 		}
-		if err := dec.Decode(&event); err != nil {
-			if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
-				return fmt.Errorf("watch %s: %w", path, err)
-			}
-			return nil // a server that stops cuts its watches, too
+		var syntax *json.SyntaxError
+		switch err := dec.Decode(&event); {
+		case errors.As(err, &syntax):
+			return "", err
+		case errors.Is(err, io.EOF) && ctx.Err() == nil:
+			return version, nil
+		case err != nil, event.Type == "ERROR": // the connection broke, or the version is too old
+			return "", nil
 		}
-		if event.Type == "ERROR" {
-			return nil // the resource version is too old; the next list has a new one
+		var head struct {
+			Metadata struct{ ResourceVersion string }
 		}
 		var object T
 		if err := json.Unmarshal(event.Object, &object); err != nil {
-			return fmt.Errorf("watch %s: decode an event: %w", path, err)
+			return "", fmt.Errorf("decode an event: %w", err)
 		}
-		update(event.Type, object)
+		_ = json.Unmarshal(event.Object, &head) // without a version, the objects are listed again
+		version = head.Metadata.ResourceVersion
+		if event.Type != "BOOKMARK" {
+			update(event.Type, object)
+		}
 	}
 }
 

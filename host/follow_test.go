@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/muster-project/muster/host"
 )
@@ -28,7 +30,7 @@ func (pages) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, e
 }
 
 func (p pages) Stream(_ context.Context, _ host.Credentials, c host.Call) (io.ReadCloser, error) {
-	if c.Path != "/api/v1/pods?a=b&watch=1&timeoutSeconds=600&resourceVersion=7" {
+	if !strings.HasPrefix(c.Path, "/api/v1/pods?a=b&watch=1&") || !strings.HasSuffix(c.Path, "&resourceVersion=7") {
 		return nil, fmt.Errorf("watch %s", c.Path)
 	}
 	return io.NopCloser(strings.NewReader(p.events)), nil
@@ -52,4 +54,37 @@ func TestFollow(t *testing.T) {
 			t.Errorf("%s: %v, want %q", events, err, wantErr)
 		}
 	}
+}
+
+// watches is an API server whose watches last five minutes. Each has the events for its version.
+type watches struct {
+	events map[string]string
+	asked  *[]string
+}
+
+func (w watches) Call(context.Context, host.Credentials, host.Call) ([]byte, error) {
+	*w.asked = append(*w.asked, "list")
+	return []byte(`{"metadata": {"resourceVersion": "7"}}`), nil
+}
+
+func (w watches) Stream(_ context.Context, _ host.Credentials, c host.Call) (io.ReadCloser, error) {
+	_, version, _ := strings.Cut(c.Path, "resourceVersion=")
+	*w.asked = append(*w.asked, "watch "+version)
+	time.Sleep(5 * time.Minute)
+	return io.NopCloser(strings.NewReader(w.events[version])), nil
+}
+
+func TestFollowContinuesWithoutAList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		api := watches{asked: &got, events: map[string]string{
+			"7":  `{"type": "ADDED", "object": {"metadata": {"resourceVersion": "8"}}}`,
+			"8":  `{"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "20"}}}`,
+			"20": `{"type": "ERROR", "object": {"code": 410}}`,
+		}}
+		err := host.Follow(t.Context(), api, host.Credentials{}, "/api/v1/nodes", func([]struct{}) {}, func(event string, _ struct{}) { got = append(got, event) })
+		if want := []string{"list", "watch 7", "ADDED", "watch 8", "watch 20"}; err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
+	})
 }

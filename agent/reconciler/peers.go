@@ -135,7 +135,7 @@ func (p *peers) update(kind string, n node) bool {
 
 const nodesPath = "/api/v1/nodes"
 
-// follow lists the nodes and then applies events until the server ends the watch.
+// follow lists the nodes and then applies events until the connection breaks.
 func (p *peers) follow(ctx context.Context, api host.StreamAPI, as host.Credentials, changed func()) error {
 	return host.Follow(ctx, api, as, nodesPath, func(all []node) {
 		p.replace(all)

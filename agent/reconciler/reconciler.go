@@ -20,6 +20,7 @@ import (
 
 	"github.com/muster-project/muster/host"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/muster-project/muster/templates"
@@ -137,17 +138,24 @@ func (r *Reconciler) timed(ctx context.Context) time.Duration {
 	return max(min(4*time.Since(begun), maxRest), settle)
 }
 
-// repeat runs f again whenever it returns.
+// repeat runs f again whenever it returns. The pauses grow and are random, as all nodes lose the API at
+// the same moment, and each attempt lists all of them.
 func (r *Reconciler) repeat(ctx context.Context, what string, f func() error) {
+	const longest = 10 * time.Second
+	pauses := backoff.ExponentialBackOff{InitialInterval: time.Second, Multiplier: 1.5, RandomizationFactor: backoff.DefaultRandomizationFactor, MaxInterval: longest}
 	last := ""
 	for ctx.Err() == nil {
+		begun := time.Now()
 		if err := f(); err != nil && ctx.Err() == nil && err.Error() != last {
 			last = err.Error()
-			r.Logf("%s: %v; trying again every second", what, err)
+			r.Logf("%s: %v; trying again", what, err)
+		}
+		if time.Since(begun) > 6*longest { // longer than a request that fails
+			pauses.Reset()
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(time.Second):
+		case <-time.After(pauses.NextBackOff()):
 		}
 	}
 }

@@ -61,16 +61,17 @@ func retries() *wait.Backoff {
 // this program to read: if its other kinds are available and this one is refused,
 // it counts as synced. It may become available when the cluster is upgraded.
 func (f *feed[T]) runIfServed(ctx context.Context, from cache.ListerWatcher, kind T, others <-chan struct{}) {
+	pauses := retries()
 	for ctx.Err() == nil {
 		_, err := cache.ToListerWatcherWithContext(from).ListWithContext(ctx, metav1.ListOptions{Limit: 1})
 		if err == nil {
 			f.run(ctx, from, kind)
 			return
 		}
-		pause := time.Second
+		pause := pauses.Step()
 		if errors.IsNotFound(err) || errors.IsForbidden(err) && closed(others) {
 			f.once.Do(func() { close(f.synced) })
-			pause = time.Minute
+			pause = wait.Jitter(time.Minute, 0.2)
 		}
 		select {
 		case <-ctx.Done():
