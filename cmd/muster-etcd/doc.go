@@ -29,6 +29,10 @@
 //	muster-etcd verify FILE          restore a snapshot of etcd for a test
 //	muster-etcd share                let the hosts of a second site read the backups, by SFTP
 //
+// On those of large clusters it stores the Events of Kubernetes, configured by flags:
+//
+//	muster-etcd events               run a server for them, and relay to the one that is in use (systemd)
+//
 // On the control planes of a second site it keeps copies of them (package backup/standby):
 //
 //	muster-etcd standby fetch        fetch the newest backup, if it is not here

@@ -106,7 +106,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 		c.asks("restore FILE", "Make the local member, which must not run, a new cluster with the data of a snapshot", copyTimeout, c.restore),
 	)
 	root.AddCommand(c.backups()...)
-	root.AddCommand(c.share(), c.standby())
+	root.AddCommand(c.share(), c.standby(), c.events())
 	return root.ExecuteContext(ctx)
 }
 
