@@ -24,6 +24,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/kubernetes"
 )
 
 // checker asks one API server whether it serves, over a connection that it keeps.
@@ -157,7 +159,7 @@ func startChecks() []string { return []string{"informer-sync", "poststarthook/rb
 func (c *checker) ask(ctx context.Context) (state State, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, c.timing.answer)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addr.String()+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addr.String()+kubernetes.ServingPath, nil)
 	if err != nil {
 		return Unknown, err.Error()
 	}

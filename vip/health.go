@@ -14,6 +14,8 @@ import (
 	"net/netip"
 	"strconv"
 	"time"
+
+	"github.com/muster-project/muster/kubernetes"
 )
 
 // Intervals, timeouts and thresholds of the checks of API servers.
@@ -70,7 +72,7 @@ func NewServers(port uint16, roots *x509.CertPool) *Servers {
 // Ready returns an error unless the API server at the address is ready: see
 // https://kubernetes.io/docs/reference/using-api/health-checks/.
 func (s *Servers) Ready(ctx context.Context, at netip.Addr) error {
-	url := "https://" + netip.AddrPortFrom(at, s.Port).String() + "/readyz"
+	url := "https://" + netip.AddrPortFrom(at, s.Port).String() + kubernetes.ServingPath
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err

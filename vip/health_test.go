@@ -61,7 +61,7 @@ func TestHealthOfOverloadedServer(t *testing.T) {
 func TestHealthRejectsOtherCA(t *testing.T) {
 	status := http.StatusOK
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/readyz" {
+		if r.URL.Path != "/readyz" || !r.URL.Query().Has("exclude") {
 			t.Errorf("GET %s", r.URL.Path)
 		}
 		w.WriteHeader(status)
