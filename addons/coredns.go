@@ -3,6 +3,7 @@
 package addons
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -24,6 +25,8 @@ type CoreDNSInput struct {
 	Domain string
 	// Replicas is the wanted number; 0 means 2.
 	Replicas int
+	// MemoryMiB is the limit of each; 0 means 170.
+	MemoryMiB int
 }
 
 // CoreDNS is the cluster's DNS: names of Services (A, AAAA, SRV, headless) and
@@ -49,9 +52,7 @@ func CoreDNS(in CoreDNSInput) (Addon, error) {
 	if err := errors.Join(errs...); err != nil {
 		return Addon{}, fmt.Errorf("add-on coredns: %w", err)
 	}
-	if in.Replicas == 0 {
-		in.Replicas = 2
-	}
+	in.Replicas, in.MemoryMiB = cmp.Or(in.Replicas, 2), cmp.Or(in.MemoryMiB, 170)
 	objects, err := load("coredns.yaml", in)
 	if err != nil {
 		return Addon{}, err

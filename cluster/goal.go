@@ -50,6 +50,11 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	if err := c.Validate(g); err != nil {
 		return plan.Plan{}, err
 	}
+	if _, ends := g.(Reset); !ends {
+		if err := s.keepsNetwork(c.Inventory); err != nil {
+			return plan.Plan{}, err
+		}
+	}
 	p, err := g.plan(c, s)
 	if len(p.Tasks) > 0 {
 		p.Goal = goalName(c.Inventory, s, g, p)

@@ -74,6 +74,8 @@ type Facts struct {
 	Restoring bool `json:",omitempty"`
 	Alone     bool `json:",omitempty"` // its controller manager works without a lease
 	Signs     bool `json:",omitempty"` // all keys that control planes share are here
+	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.
+	Size int `json:",omitempty"`
 	// BackupRecipients are the public keys to which this control plane encrypts backups.
 	BackupRecipients []string `json:",omitempty"`
 	// Kubernetes are the versions whose programs are installed, such as 1.36.3: the one that is

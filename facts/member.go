@@ -44,7 +44,9 @@ func (g gatherer) controlPlane(ctx context.Context) {
 	}
 	g.facts.Disabled = installed && !used
 	g.facts.Served = g.exists(templates.UnitDir + "/" + templates.ControllerManagerService) // written when the API answers
-	g.facts.Alone = strings.Contains(g.read(templates.UnitDir+"/"+templates.ControllerManagerService), "--leader-elect=false")
+	controllers := g.read(templates.UnitDir + "/" + templates.ControllerManagerService)
+	g.facts.Alone = strings.Contains(controllers, "--leader-elect=false")
+	_, _ = fmt.Sscanf(controllers, templates.SizeComment+"%d", &g.facts.Size) // the smallest size has no such line
 	g.kubernetes(ctx)
 	g.encryption()
 	// etcd creates it with the first entry of the log. A recovery of etcd that was interrupted

@@ -30,6 +30,7 @@ func check(r *reader, f file) {
 	checkRegistries(r, f)
 	checkSettings(r, f)
 	checkIngress(r, f)
+	checkEvents(r, f)
 }
 
 // require reports a key that the mapping at path must have.
@@ -214,11 +215,11 @@ func family(a netip.Addr) string {
 }
 
 // checkSizes applies the limits of kube-apiserver (a service CIDR of at most 2^20
-// addresses) and of kube-controller-manager (node CIDRs of /24 and /64, at most
+// addresses) and of kube-controller-manager (node CIDRs at most
 // 16 bits longer than the cluster's). A service CIDR below 256 addresses runs
 // out.
 func checkSizes(r *reader, f file) {
-	n, hosts := f.inv.Network, len(f.hosts)
+	n, hosts := f.inv.Network, max(f.inv.Expected, len(f.hosts))
 	for i, p := range n.Services {
 		narrow, wide := 12, 24
 		if p.Addr().Is6() {
@@ -229,7 +230,7 @@ func checkSizes(r *reader, f file) {
 		}
 	}
 	for i, p := range n.Pods {
-		narrow, node := 8, 24
+		narrow, node := max(8, n.Mask()-16), n.Mask()
 		if p.Addr().Is6() {
 			narrow, node = 48, 64
 		}

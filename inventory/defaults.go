@@ -17,7 +17,7 @@ import (
 func fillDefaults(f *file) {
 	n := &f.inv.Network
 	if n.Pods == nil {
-		n.Pods = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
+		n.choosePods(max(f.inv.Expected, len(f.hosts)))
 	}
 	if n.Services == nil {
 		n.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}

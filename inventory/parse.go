@@ -171,6 +171,7 @@ func (r *reader) file(root *yaml.Node) file {
 		},
 		"shareBundle": r.choice(&f.inv.ShareBundle, "a choice", ShareAuto, ShareAlways, ShareNever),
 
+		"size":    func(v value) { f.inv.Expected = r.number(v) },
 		"runtime": r.runtime,
 		"shim":    r.choice(&f.inv.Shim, "a shim", MusterShim, Runc),
 		"network": func(v value) { f.inv.Network = r.network(v, &f.underlay) },
@@ -223,6 +224,7 @@ func (r *reader) network(v value, underlay *[]rangeText) Network {
 	r.mapping(v, map[string]func(value){
 		"pods":     func(v value) { r.list(v, func(v value) { n.Pods = r.prefix(v, n.Pods) }) },
 		"services": func(v value) { r.list(v, func(v value) { n.Services = r.prefix(v, n.Services) }) },
+		"nodeMask": func(v value) { n.NodeMask = r.nodeMask(v) },
 		"domain":   func(v value) { n.Domain = r.dnsName(v) },
 		"cni":      func(v value) { n.CNI = r.cni(v) },
 		"underlay": func(v value) { n.Underlay = r.underlay(v, underlay) },
@@ -250,6 +252,7 @@ func (r *reader) api(v value, vip *[]addressText) API {
 		"externalIPs": func(v value) { a.ExternalIPs, _ = r.boolean(v) },
 		"oidc":        func(v value) { a.OIDC = r.oidc(v) },
 		"audit":       func(v value) { a.Audit = r.audit(v) },
+		"events":      r.choice(&a.Events, "a place for Events", SharedEvents, SeparateEvents),
 		"names":       func(v value) { a.Names = r.namesOrAddresses(v) },
 	})
 	for _, address := range *vip {

@@ -6,9 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -285,16 +283,12 @@ func ProgramFields(config, version string) map[string]any {
 	return all
 }
 
-// podsOfNode is how many pods have an address on a node of a cluster with flannel: a /24 without the addresses of the
-// network, the bridge and the broadcast.
-const podsOfNode = 253
-
 // checkSettings reports settings that contradict others.
 func checkSettings(r *reader, f file) {
 	pods := func(path string, kubelet map[string]any) {
 		most, _ := kubelet["maxPods"].(int)
-		if n := f.inv.Network; most > podsOfNode && n.CNI != CustomCNI && slices.ContainsFunc(n.Pods, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
-			r.fault(path+".maxPods", "", "a node has addresses for %d pods", podsOfNode)
+		if addresses := f.inv.Network.podsOfNode(); addresses > 0 && most > addresses {
+			r.fault(path+".maxPods", "", "a node has addresses for %d pods", addresses)
 		}
 	}
 	pods("kubelet", f.inv.Settings.Kubelet)

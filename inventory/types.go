@@ -40,7 +40,9 @@ type Inventory struct {
 	BundleKeys []string // public keys, "ssh-ed25519 AAAA…"; if there are any, one of them must have signed the bundle
 	// ShareBundle is ShareAuto, ShareAlways, ShareNever, or empty like ShareAuto; see SharesBundle.
 	ShareBundle string
-	Network     Network
+	// Expected is the number of hosts to which the cluster is going to grow, or 0: see Planned.
+	Expected int
+	Network  Network
 	// Shim selects what runs the containers of pods without a RuntimeClass: MusterShim or Runc.
 	Shim       string
 	API        API
@@ -62,7 +64,12 @@ type Inventory struct {
 // Network is the cluster's address plan. Pods and Services hold one prefix, or
 // one of each family with the primary family first, in the same order.
 type Network struct {
-	Pods     []netip.Prefix
+	Pods []netip.Prefix
+	// PodsBySize is set if the file has no Pods, and more hosts than the usual default has subnets. The normal form has
+	// Pods, and so loses it.
+	PodsBySize bool
+	// NodeMask is the prefix length of each node's subnet of IPv4, or 0 for the default: see Mask.
+	NodeMask int
 	Services []netip.Prefix
 	Domain   string // DNS domain of the cluster, without dots at its ends
 	CNI      string // Flannel, UnderlayCNI or CustomCNI
@@ -123,6 +130,8 @@ type API struct {
 	// Audit selects what the API servers log: AuditNone, AuditMetadata, or the file of a
 	// policy.
 	Audit TextFile
+	// Events is SharedEvents, SeparateEvents, or empty if it follows the size: see Inventory.OwnEvents.
+	Events string
 }
 
 // Certificates configures the certificates of hosts.

@@ -21,6 +21,7 @@ type normalFile struct {
 	ShareBundle string `yaml:"shareBundle,omitempty"`
 
 	BundleKeys []string      `yaml:"bundleKeys,omitempty"`
+	Size       int           `yaml:"size,omitempty"`
 	Network    normalNetwork `yaml:"network"`
 	Shim       string        `yaml:"shim"`
 	API        normalAPI     `yaml:"api,omitempty"`
@@ -52,6 +53,7 @@ type normalFile struct {
 
 type normalNetwork struct {
 	Pods     []string `yaml:"pods,flow"`
+	NodeMask int      `yaml:"nodeMask,omitempty"`
 	Services []string `yaml:"services,flow"`
 	Domain   string   `yaml:"domain"`
 	CNI      string   `yaml:"cni"`
@@ -71,6 +73,7 @@ type normalAPI struct {
 	ExternalIPs bool         `yaml:"externalIPs,omitempty"`
 	OIDC        *normalOIDC  `yaml:"oidc,omitempty"`
 	Audit       string       `yaml:"audit,omitempty"`
+	Events      string       `yaml:"events,omitempty"`
 }
 
 type normalProxy struct {
@@ -176,7 +179,7 @@ func (i Inventory) normal() normalFile {
 	f := normalFile{
 		APIVersion: APIVersion, Cluster: i.Cluster, Kubernetes: i.Kubernetes, Labels: i.Labels, BundleKeys: i.BundleKeys, API: i.API.normal(), Proxy: normalProxy(i.Proxy),
 		Registries: i.Registries.normal(), ShareBundle: i.ShareBundle,
-		Network: i.Network.normal(), Shim: i.Shim,
+		Network: i.Network.normal(), Shim: i.Shim, Size: i.Expected,
 
 		Backup: normalBackup{Every: i.Backup.Every.String(), Keep: i.Backup.Keep, Recipients: i.Backup.Recipients},
 
@@ -208,14 +211,14 @@ func (n Network) normal() normalNetwork {
 		manifests = append(manifests, f.Path)
 	}
 	return normalNetwork{
-		Manifests: manifests,
-		Pods:      texts(n.Pods), Services: texts(n.Services), Domain: n.Domain, CNI: n.CNI, Backend: n.Backend, Encapsulation: n.Encapsulation,
+		Manifests: manifests, NodeMask: n.NodeMask,
+		Pods: texts(n.Pods), Services: texts(n.Services), Domain: n.Domain, CNI: n.CNI, Backend: n.Backend, Encapsulation: n.Encapsulation,
 		Proxy: n.Proxy, KubeProxyMode: n.KubeProxyMode, Underlay: n.Underlay.normal(),
 	}
 }
 
 func (a API) normal() normalAPI {
-	return normalAPI{Endpoint: a.Endpoint, VIP: a.VIP, Names: a.Names, ExternalIPs: a.ExternalIPs, OIDC: a.OIDC.normal(), Audit: a.Audit.Path}
+	return normalAPI{Endpoint: a.Endpoint, VIP: a.VIP, Names: a.Names, ExternalIPs: a.ExternalIPs, OIDC: a.OIDC.normal(), Audit: a.Audit.Path, Events: a.Events}
 }
 
 func texts[T fmt.Stringer](values []T) []string {

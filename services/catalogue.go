@@ -36,6 +36,16 @@ func Etcd() Service {
 	}
 }
 
+// Events is the etcd for the Events of Kubernetes. It reads certificates as Etcd does.
+func Events() Service {
+	return Service{
+		Unit: templates.EventsService, Roles: controlPlane(), Wanted: inventory.Inventory.OwnEvents,
+		Ports:  []Port{{Network: "tcp", Number: templates.EventsPort, For: "etcd for Events", From: controlPlane()}},
+		Inputs: []string{program("muster-etcd"), pkiFile(pki.Etcd.CertFile())},
+		Leaves: []string{templates.EventsDir},
+	}
+}
+
 // APIServer is the Kubernetes API server. It reloads its serving and client
 // certificates, the keys for Secrets and the configuration of authentication and
 // authorization by itself; the files that it reads once are the CAs, keys and the others.

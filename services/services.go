@@ -76,7 +76,7 @@ type Kernel struct {
 // All returns every service, in the order in which they depend on each other.
 func All() []Service {
 	return []Service{
-		Etcd(), APIServer(), ControllerManager(), Scheduler(), Approver(), VIP(), Addresses(), Backup(),
+		Etcd(), Events(), APIServer(), ControllerManager(), Scheduler(), Approver(), VIP(), Addresses(), Backup(),
 		Balancer(),
 		Shim(), Containerd(), Kubelet(), Flanneld(), Reconciler(), Proxier(), KubeProxy(), NetworkPolicies(),
 		Signer(), Renewal(),

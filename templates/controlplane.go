@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 )
 
@@ -34,8 +35,12 @@ type APIServerUnit struct {
 	// in whole seconds; 0 means Kubernetes' default of five minutes. It is set in pods when
 	// they are created (plugin/pkg/admission/defaulttolerationseconds).
 	PodEvictionTimeout time.Duration
-	Emulate            Emulation
-	Extra              Extra
+	// Nodes is the number of nodes, which inventory.SizeOf needs, and MemoryMiB the memory of the host; 0 is unknown.
+	Nodes, MemoryMiB int
+	// OwnEvents is set if Events are stored in muster-events.service.
+	OwnEvents bool
+	Emulate   Emulation
+	Extra     Extra
 }
 
 // Emulation is the minor version of Kubernetes, such as 1.36, whose APIs and features a newer
@@ -72,13 +77,32 @@ func (u APIServerUnit) Render() ([]byte, error) {
 		some("ServiceCIDRs", len(u.ServiceCIDRs)).str("Domain", u.Domain).err(); err != nil {
 		return nil, err
 	}
-	return renderProgram("kube-apiserver.service.tmpl", KubeUser, u.Args())
+	p := newProgram(KubeUser, u.Args())
+	p.OwnEvents = u.OwnEvents
+	if inventory.SizeOf(u.Nodes).ControlPlaneMiB > 0 && u.MemoryMiB > 0 {
+		p.MemoryMiB = installed(u.MemoryMiB) / 2
+	}
+	return render("kube-apiserver.service.tmpl", p)
 }
 
 // Args returns all arguments of the program.
 func (u APIServerUnit) Args() []string {
 	u.Port = cmp.Or(u.Port, 6443)
-	return slices.Concat(u.args(), auditArgs(), u.evictionArgs(), u.Emulate.serverArgs(), u.Extra.Args())
+	return slices.Concat(u.args(), auditArgs(), u.evictionArgs(), u.sizeArgs(), u.Emulate.serverArgs(), u.Extra.Args())
+}
+
+func (u APIServerUnit) sizeArgs() []string {
+	var args []string
+	// API Priority and Fairness divides the sum among its levels.
+	if requests := inventory.SizeOf(u.Nodes).Requests; requests > 0 {
+		args = append(args, fmt.Sprintf("--max-mutating-requests-inflight=%d", requests/3), fmt.Sprintf("--max-requests-inflight=%d", requests-requests/3))
+	}
+	if u.OwnEvents {
+		// Events expire with a lease of etcd, which the server reuses. When another etcd takes over, it does
+		// not know that one, and refuses Events until the next (k8s.io/apiserver/pkg/storage/etcd3/lease_manager.go).
+		args = append(args, "--etcd-servers-overrides=/events#https://"+eventsRelay().String(), "--lease-reuse-duration-seconds=5")
+	}
+	return args
 }
 
 func (u APIServerUnit) evictionArgs() []string {
@@ -172,6 +196,9 @@ func (a Admission) Render() ([]byte, error) {
 	return render("admission.yaml.tmpl", struct{ Enforce, Warn string }{cmp.Or(a.Enforce, "privileged"), cmp.Or(a.Enforce, "baseline")})
 }
 
+// SizeComment begins the line of kube-controller-manager.service that has inventory.Size.Hosts, unless the size is the smallest.
+const SizeComment = "# Largest number of hosts with these settings: "
+
 // ControllerManagerUnit is kube-controller-manager.service.
 type ControllerManagerUnit struct {
 	// Cluster is the cluster's name, with which cloud controllers prefix the names of what
@@ -186,7 +213,7 @@ type ControllerManagerUnit struct {
 	// leader election: the program would only exit if a slow disk delays the renewal of its
 	// lease.
 	Alone bool
-	// Nodes is the number of nodes, which HeartbeatOf needs.
+	// Nodes is the number of nodes, which inventory.SizeOf needs.
 	Nodes int
 	// Validity is that of the certificates that it signs for kubelets; 0 means Kubernetes'
 	// default of a year.
@@ -204,13 +231,17 @@ func (u ControllerManagerUnit) Render() ([]byte, error) {
 	if err := n.str("Cluster", u.Cluster).some("PodCIDRs", len(u.PodCIDRs)).some("ServiceCIDRs", len(u.ServiceCIDRs)).err(); err != nil {
 		return nil, err
 	}
-	return renderProgram("kube-controller-manager.service.tmpl", ControllersUser, u.Args())
+	p := newProgram(ControllersUser, u.Args())
+	if size := inventory.SizeOf(u.Nodes); size != inventory.SizeOf(0) {
+		p.Size = SizeComment + strconv.Itoa(size.Hosts)
+	}
+	return render("kube-controller-manager.service.tmpl", p)
 }
 
 // Args returns all arguments of the program.
 func (u ControllerManagerUnit) Args() []string {
 	ca, signer, serving := pki.Kubernetes, cmp.Or(u.Signer, pki.Kubernetes), cmp.Or(u.ServingSigner, pki.KubeletServing)
-	heartbeat := HeartbeatOf(u.Nodes)
+	heartbeat, size := HeartbeatOf(u.Nodes), inventory.SizeOf(u.Nodes)
 	args := []string{
 		"--allocate-node-cidrs=true",
 		"--authentication-kubeconfig=" + ControllerManagerConf,
@@ -231,8 +262,8 @@ func (u ControllerManagerUnit) Args() []string {
 		// When the program starts, fifty controllers create their service accounts and tokens.
 		// With the default of 20 requests per second this would delay the first pod. The API
 		// server limits the load itself, with API Priority and Fairness.
-		"--kube-api-burst=400",
-		"--kube-api-qps=200",
+		fmt.Sprintf("--kube-api-burst=%d", 2*size.ControllerQPS),
+		fmt.Sprintf("--kube-api-qps=%d", size.ControllerQPS),
 		"--kubeconfig=" + ControllerManagerConf,
 		fmt.Sprintf("--leader-elect=%t", !u.Alone),
 		"--node-monitor-grace-period=" + heartbeat.Grace.String(),
@@ -247,6 +278,11 @@ func (u ControllerManagerUnit) Args() []string {
 		"--terminated-pod-gc-threshold=1000",
 		"--tls-min-version=VersionTLS13",
 		"--use-service-account-credentials=true",
+	}
+	if size.HoldsEvictions {
+		// If 55 % of a zone are silent, the cause is more likely between them and the API than in the machines. By
+		// default only zones of up to 50 nodes keep their pods then (pkg/controller/nodelifecycle, ReducedQPSFunc).
+		args = append(args, "--secondary-node-eviction-rate=0")
 	}
 	if u.Validity != 0 {
 		args = append(args, "--cluster-signing-duration="+u.Validity.String())
@@ -287,18 +323,19 @@ type SchedulerUnit struct {
 
 // Render returns the unit file.
 func (u SchedulerUnit) Render() ([]byte, error) {
-	return renderProgram("kube-scheduler.service.tmpl", SchedulerUser, slices.Concat([]string{
+	return render("kube-scheduler.service.tmpl", newProgram(SchedulerUser, slices.Concat([]string{
 		"--authentication-kubeconfig=" + SchedulerConf,
 		"--authorization-kubeconfig=" + SchedulerConf,
 		"--bind-address=127.0.0.1",
 		"--config=" + SchedulerConfigPath,
 		"--tls-min-version=VersionTLS13",
-	}, u.Emulate.Args(), u.Extra.Args()))
+	}, u.Emulate.Args(), u.Extra.Args())))
 }
 
 // SchedulerConfig is the scheduler's KubeSchedulerConfiguration.
 type SchedulerConfig struct {
 	Alone  bool           // as in ControllerManagerUnit
+	Nodes  int            // as in ControllerManagerUnit
 	Fields map[string]any // replace those of muster
 	// Kubeconfig is the path of the scheduler's credentials; empty means SchedulerConf.
 	Kubeconfig string
@@ -306,10 +343,12 @@ type SchedulerConfig struct {
 
 // Render returns the YAML document for SchedulerConfigPath.
 func (c SchedulerConfig) Render() ([]byte, error) {
+	qps := inventory.SizeOf(c.Nodes).SchedulerQPS
 	text, err := render("scheduler.yaml.tmpl", struct {
 		Kubeconfig string
 		Elect      bool
-	}{cmp.Or(c.Kubeconfig, SchedulerConf), !c.Alone})
+		QPS, Burst int
+	}{cmp.Or(c.Kubeconfig, SchedulerConf), !c.Alone, qps, 2 * qps})
 	if err != nil {
 		return nil, err
 	}
@@ -322,10 +361,13 @@ type program struct {
 	ServiceAccountKey string
 	LogsDirectory     string
 	Args              []string
+	Size              string // a comment
+	MemoryMiB         int    // at which the garbage collector works harder; 0 is none
+	OwnEvents         bool
 }
 
-func renderProgram(file, user string, args []string) ([]byte, error) {
-	return render(file, program{User: user, BinDir: BinDir, ServiceAccountKey: inPKI(pki.ServiceAccountKeyFile), LogsDirectory: auditLogsDirectory, Args: args})
+func newProgram(user string, args []string) program {
+	return program{User: user, BinDir: BinDir, ServiceAccountKey: inPKI(pki.ServiceAccountKeyFile), LogsDirectory: auditLogsDirectory, Args: args}
 }
 
 func inPKI(file string) string { return path.Join(PKIDir, file) }

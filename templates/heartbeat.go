@@ -2,7 +2,11 @@
 
 package templates
 
-import "time"
+import (
+	"time"
+
+	"github.com/muster-project/muster/inventory"
+)
 
 // Heartbeat is how often kubelets renew their Leases, and after which time without a
 // renewal the node lifecycle controller marks a node as not ready. Its pods are then
@@ -41,19 +45,13 @@ const longestRetry = 12600 * time.Millisecond
 // may lose nodes for some seconds: after etcd alone has been silent for longer than
 // that.
 //
-// Should all nodes be silent nevertheless, or three and 55 % of a zone of up to 50, the
+// Should all nodes be silent nevertheless, or three and 55 % of a zone, the
 // controller evicts no pods there (handleDisruption in pkg/controller/nodelifecycle).
 //
 // Kubernetes recommends more than 45 seconds, which HTTP/2 needs to notice a dead
 // connection. A kubelet's goes through muster-balancer, which closes it within 3 seconds.
 func HeartbeatOf(nodes int) Heartbeat {
-	renew := 10 * time.Second
-	switch {
-	case nodes <= 200:
-		renew = 2 * time.Second
-	case nodes <= 500:
-		renew = 5 * time.Second
-	}
+	renew := inventory.SizeOf(nodes).Renew
 	monitor := renew / 2
 	return Heartbeat{Renew: renew, Monitor: monitor, Grace: (renew + longestRetry + monitor).Round(time.Second)}
 }

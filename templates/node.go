@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 )
 
@@ -135,8 +136,10 @@ type KubeletConfig struct {
 	ResolvConf string
 	// Reserved are the resources that pods cannot use.
 	Reserved Reserved
-	// Nodes is the number of nodes, which HeartbeatOf needs.
+	// Nodes is the number of nodes, which inventory.SizeOf needs.
 	Nodes int
+	// MaxPods is 0 for the default.
+	MaxPods int
 	// Fields replace those of muster.
 	Fields map[string]any
 }
@@ -154,10 +157,10 @@ func (c KubeletConfig) Render() ([]byte, error) {
 		ClientCA, ClusterDomain, RuntimeEndpoint, ResolvConf, Logind, VolumePluginDir string
 		ClusterDNS                                                                    []netip.Addr
 		RegisterWithTaints                                                            []Taint
-		ShutdownGracePeriod, ShutdownGracePeriodCriticalPods                          time.Duration
+		ShutdownGracePeriod, ShutdownGracePeriodCriticalPods, Report                  time.Duration
 		Reserved                                                                      Reserved
 		ReservedPIDs                                                                  string
-		LeaseSeconds                                                                  int
+		LeaseSeconds, MaxPods                                                         int
 	}{
 		ClientCA: inPKI(pki.Kubernetes.CertFile()), ClusterDomain: c.Domain,
 		RuntimeEndpoint: "unix://" + ContainerdSocket, ResolvConf: c.ResolvConf, Logind: LogindPath,
@@ -165,7 +168,7 @@ func (c KubeletConfig) Render() ([]byte, error) {
 		ClusterDNS:      c.ClusterDNS, RegisterWithTaints: c.Taints,
 		ShutdownGracePeriod: ShutdownGracePeriod, ShutdownGracePeriodCriticalPods: ShutdownGracePeriodCriticalPods,
 		Reserved: c.Reserved, ReservedPIDs: reservedPIDs,
-		LeaseSeconds: HeartbeatOf(c.Nodes).leaseSeconds(),
+		LeaseSeconds: HeartbeatOf(c.Nodes).leaseSeconds(), Report: inventory.SizeOf(c.Nodes).Report, MaxPods: c.MaxPods,
 	})
 	if err != nil {
 		return nil, err

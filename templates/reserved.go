@@ -17,14 +17,23 @@ const reservedPIDs = "1000"
 // which reserve a smaller share of each further CPU and GiB. An unknown size counts as
 // the smallest.
 func ReservedOf(cpus, memoryMiB int) Reserved {
-	// The facts do not include the kernel's own memory. Without rounding, each new kernel
-	// would change the kubelet's configuration.
-	const stick = 512
-	memory := max((memoryMiB+stick-1)/stick, 1) * stick
 	return Reserved{
 		MilliCPU:  share(max(cpus, 1)*1000, []piece{{1000, 60}, {1000, 10}, {2000, 5}, {1 << 30, 2}}),
-		MemoryMiB: share(memory, []piece{{4 << 10, 250}, {4 << 10, 200}, {8 << 10, 100}, {112 << 10, 60}, {1 << 30, 20}}),
+		MemoryMiB: share(installed(memoryMiB), []piece{{4 << 10, 250}, {4 << 10, 200}, {8 << 10, 100}, {112 << 10, 60}, {1 << 30, 20}}),
 	}
+}
+
+// installed rounds the memory of a host up. The facts do not include the kernel's own memory, so
+// each new kernel would change the configuration otherwise.
+func installed(memoryMiB int) int {
+	const stick = 512
+	return max((memoryMiB+stick-1)/stick, 1) * stick
+}
+
+// AtLeast returns the reservation with more memory for a control plane. A third of the host's stays for pods.
+func (r Reserved) AtLeast(wantedMiB, hostMiB int) Reserved {
+	r.MemoryMiB = max(r.MemoryMiB, min(wantedMiB, installed(hostMiB)*2/3))
+	return r
 }
 
 // piece is a part of a size, with the share that is reserved.

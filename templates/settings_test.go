@@ -44,7 +44,7 @@ func TestInventoryRefusesWhatMusterSets(t *testing.T) {
 
 func TestInventoryRefusesFieldsOfMuster(t *testing.T) {
 	changeable := []string{
-		"clusterDNS", "enableDebugFlagsHandler", "enableProfilingHandler", "eventRecordQPS", "kubeReserved", "makeIPTablesUtilChains", "podPidsLimit", "resolvConf",
+		"clusterDNS", "enableDebugFlagsHandler", "enableProfilingHandler", "eventRecordQPS", "kubeReserved", "makeIPTablesUtilChains", "nodeStatusReportFrequency", "podPidsLimit", "resolvConf",
 		"seccompDefault", "streamingConnectionIdleTimeout", "tlsMinVersion", "volumePluginDir",
 	}
 	text, err := outputs()["kubelet-control-plane.yaml"].Render()

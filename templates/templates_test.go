@@ -36,7 +36,13 @@ func outputs() map[string]renderer {
 			AdvertiseAddress: addr("10.0.0.11"), EtcdServers: []string{"https://10.0.0.11:2379", "https://10.0.0.12:2379"},
 			ServiceCIDRs: prefixes("10.96.0.0/16", "fd00:96::/112"), Domain: "cluster.local", PodEvictionTimeout: 90 * time.Second,
 		},
-		"authentication.yaml": templates.Authentication{},
+		"kube-apiserver-large.service": templates.APIServerUnit{
+			AdvertiseAddress: addr("10.0.0.11"), EtcdServers: []string{"https://127.0.0.1:2379"}, ServiceCIDRs: prefixes("10.96.0.0/16"), Domain: "cluster.local",
+			Nodes: 1000, MemoryMiB: 32_100, OwnEvents: true, Extra: templates.Extra{Arguments: map[string]string{"max-requests-inflight": "999"}},
+		},
+		"muster-events.service": templates.EventsUnit{Address: addr("10.0.0.12"), Hosts: []netip.Addr{addr("10.0.0.11"), addr("10.0.0.12")}},
+		"scheduler-large.yaml":  templates.SchedulerConfig{Nodes: 1000, Fields: map[string]any{"clientConnection": map[string]any{"burst": 999}}},
+		"authentication.yaml":   templates.Authentication{},
 		"authentication-oidc.yaml": templates.Authentication{Issuer: templates.Issuer{
 			URL: "https://login.example.org/realms/a", ClientID: "kubernetes", UsernameClaim: "email", GroupsClaim: "groups", CA: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
 		}},

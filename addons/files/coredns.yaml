@@ -146,7 +146,7 @@ spec:
             cpu: 100m
             memory: 70Mi
           limits:
-            memory: 170Mi
+            memory: {{.MemoryMiB}}Mi
         readinessProbe:
           httpGet:
             path: /ready

@@ -235,8 +235,10 @@ func (s *session) upgradeEtcd(ctx context.Context, have cluster.State) (plan.Rep
 
 // announce prints what an upgrade does, and what it interrupts.
 func (s *session) announce(have cluster.State, g cluster.Goal) error {
-	if text := s.AnnounceEtcd(have, g); text != "" {
-		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
+	for _, text := range []string{s.AnnounceSize(have, g), s.AnnounceEtcd(have, g)} {
+		if text != "" {
+			fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
+		}
 	}
 	text, findings := s.Announce(have, g)
 	if text == "" {

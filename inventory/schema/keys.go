@@ -93,6 +93,7 @@ func clusterKeys() []Key {
 		{"labels", mapping(one(Single)), "", "labels of the cluster itself, by which commands for several clusters select it"},
 		{"bundleKeys", list(one(Text)), "", "public keys, one of which must have signed the bundle"},
 		{"shareBundle", word(inventory.ShareAuto, inventory.ShareAlways, inventory.ShareNever), inventory.ShareAuto, "whether hosts serve each other the bundle; auto: from 10 hosts on"},
+		{"size", one(Number), "", "number of hosts to which the cluster is going to grow: it gets the settings for these from the start (operations/large-clusters.md)"},
 		{"network", section("network"), "", "networks of pods and Services, and the programs that carry them"},
 		{"runtime", word("containerd"), "containerd", "container runtime"},
 		{"shim", word(inventory.MusterShim, inventory.Runc), inventory.MusterShim, "what runs the containers of pods"},
@@ -140,7 +141,8 @@ func addonsValue() Value {
 func networkSections() map[string][]Key {
 	return map[string][]Key{
 		"network": {
-			{"pods", list(one(Text)), "[10.244.0.0/16]", "CIDR of pods; a second one of the other IP family for dual-stack"},
+			{"pods", list(one(Text)), "[10.244.0.0/16]", "CIDR of pods; a second one of the other IP family for dual-stack. Above 256 hosts the default is larger"},
+			{"nodeMask", one(Number), "24", "prefix length of the subnet of IPv4 that each node gets of it, 22 to 28"},
 			{"services", list(one(Text)), "[10.96.0.0/16]", "CIDR of Services, likewise"},
 			{"domain", one(Text), "cluster.local", "DNS domain of the cluster"},
 			{"cni", word(inventory.Flannel, inventory.UnderlayCNI, inventory.CustomCNI), inventory.Flannel, "pod network; underlay also has addresses of the machines' network, and custom is one that you choose"},
@@ -184,6 +186,7 @@ func accessSections() map[string][]Key {
 			{"externalIPs", one(Boolean), "false", "Services may have externalIPs"},
 			{"oidc", section("api.oidc"), "", "identity provider through which people log in"},
 			{"audit", one(Text), inventory.AuditMetadata, "what is logged of requests: none, metadata, or the file of an audit policy"},
+			{"events", word(inventory.SharedEvents, inventory.SeparateEvents), "", "whether Events have an etcd of their own; default: above 500 hosts"},
 		},
 		"api.oidc": {
 			{"issuer", one(Text), "", "URL of the provider; required"},

@@ -52,6 +52,13 @@ func clusters() map[string][]string {
 			"- {name: cp-2, address: 192.0.2.2, roles: [control-plane]}",
 			"- {name: w-1, address: 192.0.2.11, roles: [worker]}",
 		),
+		"large": {
+			"size: 1000", "network: {nodeMask: 26}",
+			"hosts:",
+			"- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}",
+			"- {name: cp-2, address: 192.0.2.2, roles: [control-plane]}",
+			"- {name: w-1, address: 192.0.2.11, roles: [worker]}",
+		},
 		"vip": {
 			"api: {vip: 192.0.2.100}",
 			"hosts:",

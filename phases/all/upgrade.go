@@ -76,6 +76,8 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 		switch t.Part {
 		case "", "keys":
 			return apiServers
+		case "events":
+			return database
 		case "install":
 		default:
 			return controllers

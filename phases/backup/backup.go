@@ -23,6 +23,7 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
+	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
@@ -101,6 +102,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		}
 		needs := []plan.ID{cert.Task(h.Name)}
 		member := append(etcd.Before(c, h), needs...) // which uses the same program
+		if c.OwnEvents() {
+			member = append(member, controlplane.Events(h.Name))
+		}
 		tasks = append(tasks,
 			plan.Task{Host: h.Name, Phase: p.Name(), Part: inventoryPart, Steps: source, Needs: needs},
 			plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(slices.Concat(programs.Stage, programs.Use, files), services.Backup().Step()), Needs: member},

@@ -126,6 +126,9 @@ func leaves(c phases.Cluster, h inventory.Host) (step.List, error) {
 			c.Leaf(pki.EtcdPeer(h.Name, h.Address), templates.EtcdUser),
 			c.Leaf(pki.EtcdHealthClient(h.Name), templates.EtcdUser))
 	}
+	if isControlPlane && c.OwnEvents() && !h.Has(inventory.Etcd) { // the etcd for Events uses that of a member
+		steps = append(steps, step.User{Name: templates.EtcdUser}, c.Leaf(pki.EtcdServer(h.Name, h.Address), templates.EtcdUser))
+	}
 	if isControlPlane {
 		control, err := controlPlane(c, h)
 		if err != nil {

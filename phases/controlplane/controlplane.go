@@ -5,8 +5,8 @@
 // certificates.
 //
 // On hosts it owns kube-apiserver.service, kube-controller-manager.service,
-// kube-scheduler.service, muster-approver.service, files in /etc/kubernetes, and the audit
-// log in /var/log/kube-apiserver.
+// kube-scheduler.service, muster-approver.service, muster-events.service, files in
+// /etc/kubernetes, /var/lib/muster-events, and the audit log in /var/log/kube-apiserver.
 package controlplane
 
 import (
@@ -71,6 +71,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	return tasks, nil
 }
 
+// host plans one control plane. The controller manager starts before the scheduler: nodes wait
+// for it, and it needs the most time, as it creates fifty controllers before it runs the first
+// one. The scheduler is needed only when there are pods.
 func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	c = c.On(h)
 	programs, err := c.KubernetesPrograms("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl")
@@ -113,10 +116,11 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	}
 	api := task("", server, slices.Concat(etcd.Before(c, h), first(c, h), successors(c, h), []plan.ID{install.ID(), cert.Task(h.Name), secrets.ID()})...)
 	elect := elected(c, h)
-	// The controller manager starts before the scheduler: nodes wait for it, and it needs the
-	// most time, as it creates fifty controllers before it runs the first one. The scheduler
-	// is needed only when there are pods.
-	tasks := []plan.Task{install, secrets, api, task("controllers", controllers, append(elect, api.ID())...)}
+	tasks, err := withEvents(c, h, api)
+	if err != nil {
+		return nil, err
+	}
+	tasks = slices.Concat([]plan.Task{install, secrets}, tasks, []plan.Task{task("controllers", controllers, append(elect, api.ID())...)})
 	if h.Name == c.ControlPlane().Name {
 		objects, err := objects(c)
 		if err != nil {
@@ -207,6 +211,7 @@ func apiServerUnit(c phases.Cluster, h inventory.Host) templates.APIServerUnit {
 		AdvertiseAddress: h.Address, Port: services.APIPort, EtcdServers: etcd.ClientURLs(c, h),
 		ServiceCIDRs: c.Network.Services, Domain: c.Network.Domain, ExternalIPs: c.API.ExternalIPs,
 		PodEvictionTimeout: c.PodEvictionTimeout, Emulate: c.Emulate, Extra: c.Extra(inventory.APIServer),
+		Nodes: c.Planned(), MemoryMiB: c.Facts[h.Name].MemoryMiB, OwnEvents: c.OwnEvents(),
 	}
 }
 
@@ -244,9 +249,9 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 
 func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {
 	template := templates.ControllerManagerUnit{
-		Cluster: c.Cluster(), PodCIDRs: c.Network.Pods, ServiceCIDRs: c.Network.Services, Alone: alone(c), Nodes: len(c.Hosts), Emulate: c.Emulate,
+		Cluster: c.Cluster(), PodCIDRs: c.Network.Pods, ServiceCIDRs: c.Network.Services, Alone: alone(c), Nodes: c.Planned(), Emulate: c.Emulate,
 		Signer: c.SigningCA(h.Name, pki.Kubernetes), ServingSigner: c.SigningCA(h.Name, pki.KubeletServing),
-		Extra: c.Extra(inventory.ControllerManager),
+		Extra: c.Extra(inventory.ControllerManager), NodeMaskIPv4: c.Network.NodeMask,
 	}
 	if c.Certificates.Validity != pki.LeafValidity { // which is the program's default
 		template.Validity = c.Certificates.Validity
@@ -264,7 +269,7 @@ func scheduler(c phases.Cluster) (step.List, error) {
 		return nil, err
 	}
 	files, err := phases.Files(
-		phases.PathAndTemplate{Path: templates.SchedulerConfigPath, Template: templates.SchedulerConfig{Alone: alone(c), Fields: c.Settings.Scheduler}},
+		phases.PathAndTemplate{Path: templates.SchedulerConfigPath, Template: templates.SchedulerConfig{Alone: alone(c), Nodes: c.Planned(), Fields: c.Settings.Scheduler}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.SchedulerService), Template: templates.SchedulerUnit{Emulate: c.Emulate, Extra: c.Extra(inventory.Scheduler)}},
 	)
 	if err != nil {
@@ -287,10 +292,10 @@ func approver() (step.List, error) {
 // bootstrap token to get the certificate of any node.
 var obsoleteBindings = []string{"muster:kubelet-bootstrap", "muster:approve-node-client"}
 
-// objects returns the steps that apply the roles that hosts need to join, and the runtime
-// classes.
+// objects returns the steps that apply the roles that hosts need to join, the runtime
+// classes, and the priorities of requests.
 func objects(c phases.Cluster) (step.List, error) {
-	all := []func() (addons.Addon, error){addons.BootstrapRBAC, addons.FlannelRBAC, addons.ApproverRBAC, addons.BalancerRBAC, addons.RuntimeClasses}
+	all := []func() (addons.Addon, error){addons.BootstrapRBAC, addons.FlannelRBAC, addons.ApproverRBAC, addons.BalancerRBAC, addons.RuntimeClasses, addons.FlowControl}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		all = append(all, addons.AddressesRBAC)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package coredns plans the cluster's DNS: a Deployment of two replicas, which are
+// Package coredns plans the cluster's DNS: a Deployment of two or more replicas, which are
 // spread over the nodes. It owns no files on hosts.
 package coredns
 
@@ -38,6 +38,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	}
 	addon, err := addons.CoreDNS(addons.CoreDNSInput{
 		Version: artifact.Version, Image: artifact.Ref, Checksum: c.Checksum("coredns"), ClusterIPs: dns, Domain: c.Network.Domain,
+		Replicas: c.Size().DNSReplicas, MemoryMiB: c.Size().DNSMiB,
 	})
 	if err != nil {
 		return nil, err

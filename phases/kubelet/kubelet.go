@@ -187,7 +187,11 @@ func announce(c phases.Cluster, h inventory.Host) (step.Object, error) {
 // label gives the node its labels, those included that its kubelet may not
 // give itself (the NodeRestriction plugin forbids node-role.kubernetes.io).
 func label(c phases.Cluster, h inventory.Host) (step.Object, error) {
-	doc, err := yaml.Marshal(object{APIVersion: "v1", Kind: "Node", Metadata: metadata{Name: h.Name, Labels: h.NodeLabels()}})
+	labels := h.NodeLabels()
+	if c.Size().HoldsEvictions && !h.Has(inventory.Worker) {
+		labels[inventory.UncountedLabel] = ""
+	}
+	doc, err := yaml.Marshal(object{APIVersion: "v1", Kind: "Node", Metadata: metadata{Name: h.Name, Labels: labels}})
 	if err != nil {
 		return step.Object{}, fmt.Errorf("labels of %s: %w", h.Name, err)
 	}

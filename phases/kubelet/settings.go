@@ -11,9 +11,14 @@ import (
 
 func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig, error) {
 	dns, err := c.ServiceIP(phases.DNSIndex)
+	f := c.Facts[h.Name]
+	reserved := templates.ReservedOf(f.CPUs, f.MemoryMiB)
+	if h.Has(inventory.ControlPlane) {
+		reserved = reserved.AtLeast(c.Size().ControlPlaneMiB, f.MemoryMiB)
+	}
 	return templates.KubeletConfig{
-		ClusterDNS: dns, Domain: c.Network.Domain, Taints: taints(h), ResolvConf: c.Facts[h.Name].Resolver,
-		Reserved: templates.ReservedOf(c.Facts[h.Name].CPUs, c.Facts[h.Name].MemoryMiB), Nodes: len(c.Hosts),
+		ClusterDNS: dns, Domain: c.Network.Domain, Taints: taints(h), ResolvConf: f.Resolver,
+		Reserved: reserved, Nodes: c.Planned(), MaxPods: c.Network.MaxPods(),
 		Fields: c.Settings.KubeletOf(h),
 	}, err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/muster-project/muster/facts"
@@ -31,7 +32,26 @@ func Mark(inv inventory.Inventory, h inventory.Host) string {
 	} {
 		fmt.Fprintf(&mark, "%s: %s\n", line[0], line[1])
 	}
+	if inv.Network.NodeMask != 0 {
+		fmt.Fprintf(&mark, "node mask: %d\n", inv.Network.NodeMask)
+	}
 	return mark.String()
+}
+
+// Network returns the network of pods and the node mask in the mark of a host.
+func Network(mark string) inventory.Network {
+	var n inventory.Network
+	for line := range strings.Lines(mark) {
+		switch title, value, _ := strings.Cut(strings.TrimSpace(line), ": "); title {
+		case "pods":
+			n.Pods, _ = networks(strings.TrimSpace(line)) // a mark that cannot be read has none
+		case "node mask":
+			if mask, err := strconv.ParseUint(value, 10, 5); err == nil {
+				n.NodeMask = int(mask)
+			}
+		}
+	}
+	return n
 }
 
 func names(hosts []inventory.Host) string {
@@ -57,7 +77,7 @@ func follows(s subject, had, want string) bool {
 	switch title {
 	case "pods":
 		pods, known := networks(had)
-		return known && s.inventory.Network.Contains(pods)
+		return known && s.inventory.Network.Contains(pods) && !s.inventory.Network.PodsBySize
 	case "address": // of a worker, which no other host has in its configuration: DHCP may change it
 		return !h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
 	case "cni":
@@ -96,12 +116,8 @@ func ControlPlanes(mark string) []string {
 
 // GrowsNetwork reports whether the inventory has a larger network of pods than the mark of a host.
 func GrowsNetwork(inv inventory.Inventory, mark string) bool {
-	for line := range strings.Lines(mark) {
-		if pods, known := networks(strings.TrimSpace(line)); known && strings.HasPrefix(line, "pods: ") {
-			return !slices.Equal(pods, inv.Network.Pods) && inv.Network.Contains(pods)
-		}
-	}
-	return false
+	pods := Network(mark).Pods
+	return !slices.Equal(pods, inv.Network.Pods) && inv.Network.Contains(pods)
 }
 
 // networks returns the CIDRs in a line of the mark.
