@@ -125,6 +125,7 @@ bench: PACKAGES_FOR = trace
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/hollow -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/network -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/addons -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md

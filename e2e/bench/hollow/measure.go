@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/lab"
+)
+
+const (
+	plane     = "cp-1"
+	namespace = "default"
+	// planned is the size whose settings the cluster has, so that each node causes the load that it would there.
+	planned = 1000
+	// evictionTimeout is short, so that a minute shows what ten would.
+	evictionTimeout = 15 * time.Second
+	// settleTimeout is how long nodes and pods may take to be ready.
+	settleTimeout = 4 * time.Minute
+	// carried is how busy the control plane or the computer may be without a failure.
+	carried = 0.8
+)
+
+// bench is a lab with one control plane, and the racks.
+type bench struct {
+	*labcluster.Cluster
+	options options
+	dir     string // of the program and the files of the racks
+	api     *kubernetes.Clientset
+	ca      authority
+	racks   []*rack
+}
+
+type results struct {
+	curve    []point
+	failures []failure
+}
+
+// point is a cluster in which nothing happens.
+type point struct {
+	nodes int
+	sample
+}
+
+func measure(ctx context.Context, o options, progress io.Writer) (r results, err error) {
+	b := &bench{options: o}
+	if b.dir, err = os.MkdirTemp("", "hollow"); err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
+	if err := buildRack(ctx, filepath.Join(b.dir, "rack")); err != nil {
+		return r, err
+	}
+	b.Cluster, err = labcluster.Up(ctx, lab.Spec{Name: o.lab, Machines: []lab.Machine{{Name: plane, Roles: []string{"control-plane", "etcd"}, MemoryMiB: 6144}}}, progress)
+	defer func() {
+		for _, rack := range b.racks {
+			rack.kill()
+		}
+		err = errors.Join(err, b.Down(ctx))
+	}()
+	if err != nil {
+		return r, err
+	}
+	if err := b.install(ctx); err != nil {
+		return r, err
+	}
+	if r.curve, err = b.curve(ctx); err != nil {
+		return r, err
+	}
+	r.failures, err = b.failures(ctx)
+	return r, err
+}
+
+// install creates the cluster, a Deployment without pods, and the object that probes write.
+func (b *bench) install(ctx context.Context) (err error) {
+	// One replica of CoreDNS runs on the control plane, and the others wait for hollow nodes.
+	if err := b.Configure(fmt.Sprintf("size: %d\npodEvictionTimeout: %s\nkubelet: {maxPods: 1}", planned, evictionTimeout), ""); err != nil {
+		return err
+	}
+	if _, err := b.Timed(ctx, "init"); err != nil {
+		return err
+	}
+	if b.api, err = b.Client(); err != nil {
+		return err
+	}
+	labels := map[string]string{"app": "load"}
+	_, err = b.api.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "load"}, Spec: appsv1.DeploymentSpec{
+		Replicas: new(int32), Selector: &metav1.LabelSelector{MatchLabels: labels},
+		Template: corev1.PodTemplateSpec{
+			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "hollow:1"}}},
+		},
+	}}, metav1.CreateOptions{})
+	_, probeErr := b.api.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}, metav1.CreateOptions{})
+	return errors.Join(err, probeErr, b.readAuthority(ctx))
+}
+
+func (b *bench) nodes() int { return len(b.racks) * b.options.rack }
+
+// curve measures with more and more racks.
+func (b *bench) curve(ctx context.Context) ([]point, error) {
+	var curve []point
+	for racks := 1; racks > len(b.racks); racks = next(curve, b.options) {
+		if err := b.grow(ctx, racks); err != nil {
+			return nil, err
+		}
+		s, err := b.during(ctx, func() error { return b.wait(ctx, b.options.window) })
+		if err != nil {
+			return nil, err
+		}
+		curve = append(curve, point{b.nodes(), s})
+		b.Logf("%d nodes: %s", b.nodes(), s)
+	}
+	return curve, nil
+}
+
+// next returns the number of racks after the last point: up to twice as many, as long as the CPUs are likely to carry
+// them. One of at least two can be lost.
+func next(curve []point, o options) int {
+	last := curve[len(curve)-1]
+	if len(curve) == 1 {
+		return 2
+	}
+	nodes := min(2*last.nodes, o.most)
+	busy := func(p point) float64 { return max(p.plane, p.computer) }
+	for nodes > last.nodes && max(extrapolate(curve, nodes, busy), busy(last)) > carried {
+		nodes -= o.rack
+	}
+	if 4*nodes < 5*last.nodes { // not worth another minute
+		nodes = last.nodes
+	}
+	return nodes / o.rack
+}
+
+func (b *bench) grow(ctx context.Context, racks int) error {
+	for len(b.racks) < racks {
+		if err := b.addRack(ctx); err != nil {
+			return err
+		}
+	}
+	if err := b.awaitNodes(ctx); err != nil {
+		return err
+	}
+	replicas := fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, b.nodes()*b.options.pods)
+	if _, err := b.api.AppsV1().Deployments(namespace).Patch(ctx, "load", types.MergePatchType, replicas, metav1.PatchOptions{}); err != nil {
+		return err
+	}
+	return b.awaitPods(ctx)
+}
+
+// awaitNodes waits until all hollow nodes are ready and have no taints.
+func (b *bench) awaitNodes(ctx context.Context) error {
+	return b.await(ctx, func() error {
+		nodes, err := b.api.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		ready := 0
+		for _, n := range nodes.Items {
+			if n.Name != plane && readiness(n).Status == corev1.ConditionTrue && len(n.Spec.Taints) == 0 {
+				ready++
+			}
+		}
+		if ready < b.nodes() {
+			return fmt.Errorf("%d of %d nodes are ready", ready, b.nodes())
+		}
+		return nil
+	})
+}
+
+func readiness(n corev1.Node) corev1.NodeCondition {
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady {
+			return c
+		}
+	}
+	return corev1.NodeCondition{}
+}
+
+func (b *bench) awaitPods(ctx context.Context) error {
+	return b.await(ctx, func() error {
+		d, err := b.api.AppsV1().Deployments(namespace).Get(ctx, "load", metav1.GetOptions{})
+		if err == nil && d.Status.ReadyReplicas < *d.Spec.Replicas {
+			return fmt.Errorf("%d of %d pods are ready", d.Status.ReadyReplicas, *d.Spec.Replicas)
+		}
+		return err
+	})
+}
+
+// await repeats a check until it passes.
+func (b *bench) await(ctx context.Context, check func() error) error {
+	for end := time.Now().Add(settleTimeout); ; {
+		problem := check()
+		if problem == nil {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("after %s: %w", settleTimeout, problem)
+		}
+		if err := b.wait(ctx, 2*time.Second); err != nil {
+			return errors.Join(err, problem)
+		}
+	}
+}
+
+// wait returns after some time, with an error if a rack has ended meanwhile.
+func (b *bench) wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return b.crashed()
+	}
+}
