@@ -41,7 +41,7 @@ type swarm struct {
 }
 
 // newSwarm returns cp-1 and workers, which have muster-node already.
-func newSwarm(t *testing.T, workers int) *swarm {
+func newSwarm(t testing.TB, workers int) *swarm {
 	t.Helper()
 	s := &swarm{names: []string{"cp-1"}, content: map[string]string{}}
 	for i := range workers {
@@ -60,7 +60,7 @@ func newSwarm(t *testing.T, workers int) *swarm {
 	return s
 }
 
-func (s *swarm) bundle(t *testing.T) *bundle.Bundle {
+func (s *swarm) bundle(t testing.TB) *bundle.Bundle {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "bundle")
 	var artifacts []bundle.Artifact
@@ -85,7 +85,7 @@ func (s *swarm) bundle(t *testing.T) *bundle.Bundle {
 	return b
 }
 
-func (s *swarm) file(t *testing.T, artifact string) bundle.File {
+func (s *swarm) file(t testing.TB, artifact string) bundle.File {
 	t.Helper()
 	a, err := s.Bundle.Lookup(artifact)
 	if err != nil {
@@ -139,7 +139,7 @@ func (s *swarm) run(t *testing.T, hosts []string) {
 }
 
 // bare removes muster-node from hosts, and lets them take it.
-func (s *swarm) bare(t *testing.T, hosts []string) {
+func (s *swarm) bare(t testing.TB, hosts []string) {
 	t.Helper()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl")
