@@ -340,7 +340,7 @@ func TestEachCheckIsTried(t *testing.T) {
 
 // The limits are said in the text as they are in the code.
 func TestLimitsInText(t *testing.T) {
-	limits := map[string][]int{"memory": {minMemoryControlPlane, minMemoryWorker}, "disk": {minDiskOpt, minDiskOpt + minDiskShared, minDiskImages, minDiskEtcd, minDiskPods, minDiskSmall, minFiles}, "clock": {int(maxSkew / time.Second)}}
+	limits := map[string][]int{"memory": {minMemoryControlPlane, minMemoryWorker}, "disk": {minDiskOpt, minDiskImages, minDiskEtcd, minDiskPods, minDiskSmall, minFiles}, "clock": {int(maxSkew / time.Second)}}
 	for _, c := range checks {
 		for _, limit := range limits[c.name] {
 			if !strings.Contains(c.wanted, fmt.Sprint(limit)) {
@@ -453,15 +453,5 @@ func BenchmarkCheck(b *testing.B) {
 				Check(cluster(hosts...), all, nil)
 			}
 		})
-	}
-}
-
-func TestDiskIncludesSharedBlobs(t *testing.T) {
-	s := subject{inventory: inventory.Inventory{Cluster: "demo"}}
-	s.facts.Disks = map[string]facts.Disk{"/opt": {FreeMiB: minDiskOpt + minDiskShared - 1}}
-	without := littleDisk(s)
-	s.inventory.ShareBundle = inventory.ShareAlways
-	if with := littleDisk(s); without != "" || with != "1279 MiB free in /opt" {
-		t.Errorf("without sharing %q, with it %q", without, with)
 	}
 }

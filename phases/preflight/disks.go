@@ -24,9 +24,6 @@ const logDir = "/var/log"
 // rooms lists the directories that a host with these roles writes to.
 func rooms(s subject) []room {
 	all := []room{{"/opt", minDiskOpt}}
-	if s.inventory.SharesBundle() {
-		all[0].min += minDiskShared
-	}
 	if s.host.IsNode() {
 		all = append(all, room{facts.ContainerdDir, minDiskImages}, room{templates.KubeletDir, minDiskPods})
 	}
