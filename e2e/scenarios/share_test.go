@@ -30,7 +30,7 @@ func (u *user) transfers(t *testing.T, args ...string) transfers {
 	return got
 }
 
-// TestHostsShareTheBundle installs three hosts, and joins a fourth, which a firewall keeps from one of them.
+// TestHostsShareTheBundle installs three hosts, joins a fourth, and repairs that behind a firewall.
 func TestHostsShareTheBundle(t *testing.T) {
 	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-share", Machines: lab.Standard(1, 3, 0, 1536)})
@@ -53,12 +53,16 @@ func TestHostsShareTheBundle(t *testing.T) {
 	if err := os.WriteFile(u.inventory, all, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u.on(t, "cp-1", "nft 'add table inet closed; add chain inet closed in { type filter hook input priority 0; }; add rule inet closed in tcp dport 7446 drop'")
 	join := u.transfers(t, "apply")
 	if join.BytesOfNode != 0 || join.BytesSent > join.BytesShared/2 {
 		t.Error("the programs of w-3 are not from the running hosts")
 	}
-	u.on(t, "cp-1", "nft delete table inet closed")
+
+	u.on(t, "w-3", "rm $(readlink -f /opt/muster/bin/ctr); nft 'add table inet closed; add chain inet closed out { type filter hook output priority 0; }; add rule inet closed out tcp dport 7446 drop'")
+	if repair := u.transfers(t, "apply"); repair.BytesShared != 0 || repair.BytesSent == 0 || len(repair.SharingFaults) != 2 {
+		t.Error("behind a firewall, w-3 has not tried two hosts and then the operator")
+	}
+	u.on(t, "w-3", "nft delete table inet closed")
 	u.kubectl(t, "wait", "--for=condition=Ready", "node", "--all", "--timeout=2m")
 	for _, m := range machines {
 		if left := u.on(t, m, "ss -Hltn sport = :7446; find /proc/[0-9]*/fd -lname '/opt/#*' 2>/dev/null; true"); left != "" {
