@@ -26,10 +26,14 @@ var _ host.Upstream = Upstream{}
 // Blob opens a blob of the bundle.
 func (u Upstream) Blob(ctx context.Context, sum string) (io.ReadCloser, error) {
 	blob, err := protocol.Bytes(ctx, u.Session, protocol.Request{Op: protocol.OpBlob, Name: sum, Direct: u.Peer == nil})
-	if errors.Is(err, protocol.ErrHeld) {
-		return u.Peer.Open(sum)
+	if !errors.Is(err, protocol.ErrHeld) {
+		return blob, err
 	}
-	return blob, err
+	if blob, err := u.Peer.Open(sum); err == nil {
+		return blob, nil
+	}
+	// The sharing has ended in the meantime.
+	return protocol.Bytes(ctx, u.Session, protocol.Request{Op: protocol.OpBlob, Name: sum, Direct: true})
 }
 
 // Sign requests a certificate for a CSR.

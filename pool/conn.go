@@ -29,6 +29,7 @@ type Conn struct {
 	process *ssh.Session // muster-node
 	session *protocol.Session
 	allowed allowances
+	feeding atomic.Int32 // blobs that this computer is sending to the host
 
 	mu        sync.Mutex
 	listeners map[int]func() // see hears
@@ -290,6 +291,8 @@ func (c *Conn) blob(ctx context.Context, sum string, direct bool, w *protocol.Wr
 		return err
 	}
 	defer blob.Close()
+	c.feeding.Add(1)
+	defer c.feeding.Add(-1)
 	return w.Bytes(reading{&counting{blob, &c.pool.ledger.blobs}, c.heard})
 }
 

@@ -7,3 +7,6 @@ var Ahead = ahead
 
 // Watch gives up on a host that is silent for too long.
 var Watch = watch
+
+// Sent returns how many bytes this computer has sent to hosts.
+func (p *Pool) Sent() int64 { return p.Transfers().Sent }

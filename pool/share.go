@@ -113,6 +113,8 @@ func (s *sharing) seed(ctx context.Context, c *Conn, _ tracker.Transfer, f proto
 	watched, heard, stop := watch(ctx, s.pool.timeout(answerTimeout), "call "+string(protocol.OpFetch))
 	defer stop()
 	defer c.hears(heard)()
+	c.feeding.Add(1) // until the last bytes have arrived
+	defer c.feeding.Add(-1)
 	result, err := protocol.Call[protocol.Fetched](watched, c.session, protocol.Request{Op: protocol.OpFetch, Fetch: &f})
 	switch {
 	case err != nil:
@@ -125,6 +127,7 @@ func (s *sharing) seed(ctx context.Context, c *Conn, _ tracker.Transfer, f proto
 
 // fromPeer makes a host fetch a blob from another one.
 func (s *sharing) fromPeer(ctx context.Context, c *Conn, t tracker.Transfer, f protocol.Fetch) (tracker.Outcome, error) {
+	defer c.excuse()()
 	receiver, _ := s.members[t.Host].seat.made() // deliver has waited for it
 	var err error
 	if f.Key, f.Token, err = s.grant(ctx, t, receiver.key); err != nil {
@@ -137,7 +140,6 @@ func (s *sharing) fromPeer(ctx context.Context, c *Conn, t tracker.Transfer, f p
 	if err != nil {
 		return tracker.ReceiverFailed, err
 	}
-	c.heard()
 	s.pool.ledger.shared.Add(min(max(result.Bytes, 0), f.Limit()))
 	switch {
 	case result.Cause == "":

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -229,5 +230,34 @@ func TestFirewallBetweenAllHosts(t *testing.T) {
 	// Five faults, that there are more, and what to do.
 	if got := s.Transfers(); got.Shared != 0 || s.logged.Load() > 7 || len(got.Faults) >= 2*24 {
 		t.Errorf("%d lines logged of %+v", s.logged.Load(), got)
+	}
+}
+
+// On a slow link a grant reaches a seed only after the data of its next blob.
+func TestSeedOnASlowLinkStaysASource(t *testing.T) {
+	s := newSwarm(t, 1)
+	s.PeerTimeout = time.Second
+	seeding, granted := make(chan bool), make(chan bool)
+	s.intercept("cp-1", func(ctx context.Context, r protocol.Request, w *protocol.Writer, agent protocol.Handler) error {
+		if r.Op == protocol.OpFetch && r.Fetch.Content == "" {
+			close(seeding)
+			<-granted
+		}
+		if r.Op == protocol.OpGrant {
+			time.Sleep(2 * s.PeerTimeout)
+			close(granted)
+		}
+		return agent.Handle(ctx, r, w)
+	})
+	p := s.plan(t, s.names)
+	defer s.Share(t.Context(), p)()
+	s.apply(t, "cp-1", p.Tasks[0].Steps[0])
+	var second sync.WaitGroup
+	defer second.Wait()
+	second.Go(func() { s.apply(t, "cp-1", p.Tasks[1].Steps[0]) })
+	<-seeding
+	s.apply(t, "w-1", p.Tasks[0].Steps[0])
+	if faults := s.Transfers().Faults; strings.Contains(strings.Join(faults, ""), "call grant") {
+		t.Error(faults)
 	}
 }

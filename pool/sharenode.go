@@ -13,7 +13,7 @@ import (
 	"github.com/muster-project/muster/remote/ssh"
 )
 
-// shareNode lets hosts serve each other muster-node until end is called. It is a sixth of what a
+// shareNode lets hosts serve each other muster-node until end is called. It is an eighth of what a
 // host gets: uploaded to each, it would be most of what this computer sends.
 func (p *Pool) shareNode(ctx context.Context) (end func()) {
 	if !p.shares() || p.Guest {
@@ -60,9 +60,18 @@ func (s *swarm) install(ctx context.Context, c *Conn, found node) error {
 		// The transfer lasts until the host can serve, or others would get uploads in the meantime.
 		if err = c.begin(ctx, found); err != nil || !s.join(ctx, c) {
 			outcome = tracker.Cancelled
+			s.drop(ctx, c.name)
 		}
 		s.finish(ctx, t, "muster-node", outcome, nil)
 		return err
+	}
+}
+
+// drop excludes a host whose muster-node has not started. If several fail, as with another operator's
+// locks, the others no longer wait for their turn.
+func (s *swarm) drop(ctx context.Context, name string) {
+	if ctx.Err() == nil {
+		s.update(func(t *tracker.Tracker) { t.Drop(name) })
 	}
 }
 

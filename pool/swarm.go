@@ -84,7 +84,7 @@ func (s *swarm) update(change func(t *tracker.Tracker)) {
 	}
 	if s.tracker.Off() && !s.off {
 		s.off = true
-		s.pool.logf("warning: hosts cannot serve each other, so this computer sends to each: open TCP port %d between them (`muster ports`), or set `shareBundle: never`", templates.SharePort)
+		s.pool.logf("warning: too many hosts fail to serve others, so this computer sends to each; if a firewall is the cause, open TCP port %d between them, or set `shareBundle: never`", templates.SharePort)
 	}
 }
 
@@ -133,7 +133,8 @@ func (s *swarm) open(c *Conn, m *member) (protocol.Sharing, error) {
 			}
 		})
 	}()
-	limit := s.pool.timeout(answerTimeout)
+	watched, _, stop := watch(s.life, s.pool.timeout(answerTimeout), "call "+string(protocol.OpShare))
+	defer stop()
 	select {
 	case state := <-answers:
 		if len(state.Key) != sha256.Size {
@@ -142,8 +143,8 @@ func (s *swarm) open(c *Conn, m *member) (protocol.Sharing, error) {
 		return state, nil
 	case err := <-ended:
 		return protocol.Sharing{}, cmp.Or(err, errors.New("it has ended the call"))
-	case <-time.After(limit):
-		return protocol.Sharing{}, &SilentError{"call " + string(protocol.OpShare), limit}
+	case <-watched.Done():
+		return protocol.Sharing{}, context.Cause(watched)
 	}
 }
 
@@ -194,19 +195,31 @@ func (s *swarm) next(ctx context.Context, c *Conn, blob string) (tracker.Transfe
 		s.waiting[want.ID] = answer
 		t.Add(want)
 	})
-	alive := time.NewTicker(s.pool.timeout(stepTimeout) / 4)
-	defer alive.Stop()
-	for {
-		select {
-		case t := <-answer:
-			return t, nil
-		case <-alive.C:
-			c.heard() // the host is silent because it waits for muster
-		case <-ctx.Done():
-			s.withdraw(want, answer)
-			return tracker.Transfer{}, context.Cause(ctx)
-		}
+	defer c.excuse()()
+	select {
+	case t := <-answer:
+		return t, nil
+	case <-ctx.Done():
+		s.withdraw(want, answer)
+		return tracker.Transfer{}, context.Cause(ctx)
 	}
+}
+
+// excuse keeps the calls to a host from ending by its silence until stop is called: it waits for others.
+func (c *Conn) excuse() (stop func()) {
+	tick, stopped := time.NewTicker(c.pool.timeout(stepTimeout)/4), make(chan struct{})
+	go func() {
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				c.heard()
+			case <-stopped:
+				return
+			}
+		}
+	}()
+	return func() { close(stopped) }
 }
 
 func (s *swarm) withdraw(want tracker.Want, answer chan tracker.Transfer) {
@@ -226,15 +239,22 @@ func (s *swarm) grant(ctx context.Context, t tracker.Transfer, receiverKey []byt
 		return nil, "", err
 	}
 	g := protocol.Grant{Blob: t.Blob, Receiver: s.members[t.Host].Address, Key: receiverKey, Token: rand.Text()}
-	_, err = ask[protocol.Ack](ctx, source.conn, s.pool.peerTimeout(), protocol.Request{Op: protocol.OpGrant, Grant: &g})
+	limit := s.pool.peerTimeout()
+	if source.conn.feeding.Load() > 0 { // on a slow link the call waits behind megabytes
+		limit = max(limit, answerTimeout)
+	}
+	_, err = ask[protocol.Ack](ctx, source.conn, limit, protocol.Request{Op: protocol.OpGrant, Grant: &g})
 	return source.key, g.Token, err
 }
 
 // finish ends a transfer of what, and records its fault unless err is nil.
 func (s *swarm) finish(ctx context.Context, t tracker.Transfer, what string, outcome tracker.Outcome, err error) {
+	if err != nil && ctx.Err() != nil { // the receiver has ended its request, and must not get grants without limit
+		outcome = tracker.ReceiverFailed
+	}
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || s.life.Err() != nil:
+	case s.life.Err() != nil:
 		outcome = tracker.Cancelled
 	case outcome == tracker.ReceiverFailed:
 		s.pool.faultf("%s gets %s from this computer instead of other hosts: %v", t.Host, what, err)

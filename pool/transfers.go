@@ -36,9 +36,6 @@ func (p *Pool) Transfers() Transfers {
 	return Transfers{Sent: p.ledger.blobs.Load() + node, Node: node, Shared: p.ledger.shared.Load(), Faults: slices.Clone(p.ledger.faults)}
 }
 
-// Sent returns how many bytes of the bundle this computer has sent to hosts.
-func (p *Pool) Sent() int64 { return p.Transfers().Sent }
-
 // loggedFaults is how many faults are logged: one cause, such as a firewall, affects many hosts.
 const loggedFaults = 5
 

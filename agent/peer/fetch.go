@@ -24,14 +24,12 @@ import (
 )
 
 const (
-	// spoolDir is on the file system on which blobs are kept; preflight checks its free space.
+	// spoolDir is on the file system on which blobs are kept.
 	spoolDir = "/opt"
 	// A blob is kept only if this much space stays free: bytes for the programs that are installed,
 	// and the share below which the kubelet evicts pods by default (imagefs.available).
 	reserveBytes   = 512 << 20
 	reservePercent = 15
-	// window is the most memory in bytes that a blob needs to be decompressed, as in package build.
-	window = 8 << 20
 )
 
 // fetch fetches a blob, checks it and keeps it.
@@ -110,7 +108,7 @@ func (p *Peer) receive(ctx context.Context, s *share, f protocol.Fetch, spool *o
 // hasContent reports whether a zstd stream has the content of a blob. Time and memory are
 // limited, whatever the stream contains.
 func hasContent(stream io.Reader, f protocol.Fetch) bool {
-	content, err := zstd.NewReader(stream, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
+	content, err := zstd.NewReader(stream, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(protocol.Window), zstd.WithDecoderMaxMemory(protocol.Window))
 	if err != nil {
 		return false
 	}
@@ -136,8 +134,9 @@ func (s *share) request(ctx context.Context, f protocol.Fetch) (io.ReadCloser, e
 		return s.host.Net().DialFrom(ctx, s.address, address)
 	}
 	transport := &http.Transport{
-		DialContext: dial, TLSClientConfig: s.client(f.Key), TLSHandshakeTimeout: 2 * f.Timeout,
+		DialContext: dial, TLSClientConfig: s.client(f.Key),
 		DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 4 << 10,
+		TLSHandshakeTimeout: 2 * f.Timeout, // net/http continues a handshake after its request was cancelled
 	}
 	body := &paced{ctx: ctx, cancel: cancel, timeout: f.Timeout, credit: f.Timeout}
 	err = body.timed(func() error {

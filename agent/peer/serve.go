@@ -24,10 +24,11 @@ const (
 	clientTimeout = 30 * time.Second
 )
 
-// grant is a grant that was not used yet.
+// grant is the last grant for a receiver.
 type grant struct {
 	protocol.Grant
-	connections int
+	used        bool
+	connections []net.Conn
 }
 
 func (s *share) grant(g protocol.Grant) error {
@@ -39,6 +40,11 @@ func (s *share) grant(g protocol.Grant) error {
 	}
 	if g.Token == "" || len(g.Key) == 0 && !h.plain {
 		return fmt.Errorf("the grant for blob %.12s lacks the token or the key of the receiver", g.Blob)
+	}
+	if former := s.grants[g.Receiver]; former != nil {
+		for _, conn := range former.connections {
+			_ = conn.Close() // each transfer takes memory, so a receiver has only one
+		}
 	}
 	s.grants[g.Receiver] = &grant{Grant: g}
 	return nil
@@ -71,7 +77,7 @@ type granted struct {
 func (l granted) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if err != nil || l.share.admits(addressOf(conn.RemoteAddr().String())) {
+		if err != nil || l.share.admits(conn) {
 			return conn, err
 		}
 		_ = conn.Close() // nothing was sent
@@ -83,28 +89,27 @@ func addressOf(remote string) netip.Addr {
 	return from.Addr().Unmap()
 }
 
-func (s *share) admits(from netip.Addr) bool {
+func (s *share) admits(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.grants[from]
-	if g == nil {
+	g := s.grants[addressOf(conn.RemoteAddr().String())]
+	if g == nil || g.used || len(g.connections) == attempts {
 		return false
 	}
-	g.connections++
-	return g.connections <= attempts
+	g.connections = append(g.connections, conn)
+	return true
 }
 
-// redeem deletes the grant of a request, and returns its blob.
+// redeem uses up the grant of a request, and returns its blob.
 func (s *share) redeem(r *http.Request) (blob string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from := addressOf(r.RemoteAddr)
-	g := s.grants[from]
-	if g == nil || r.URL.Path != "/"+g.Blob || len(g.Key) > 0 && !presents(r.TLS, g.Key) ||
+	g := s.grants[addressOf(r.RemoteAddr)]
+	if g == nil || g.used || r.URL.Path != "/"+g.Blob || len(g.Key) > 0 && !presents(r.TLS, g.Key) ||
 		subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+g.Token)) != 1 {
 		return "", false
 	}
-	delete(s.grants, from)
+	g.used = true
 	return g.Blob, true
 }
 

@@ -110,3 +110,27 @@ func TestIncompleteGrantsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestNewGrantEndsTheFormerTransfer(t *testing.T) {
+	s, at := source(t)
+	zeros, err := os.Open("/dev/zero")
+	if err != nil || s.keep("endless", held{file: zeros, size: 1 << 60}) != nil {
+		t.Fatal(err)
+	}
+	receiver := shareAt(t, "127.0.0.3")
+	g := protocol.Grant{Blob: "endless", Receiver: receiver.address, Key: receiver.key, Token: "secret"}
+	if err := s.grant(g); err != nil {
+		t.Fatal(err)
+	}
+	body, err := receiver.request(t.Context(), protocol.Fetch{Blob: g.Blob, Source: at, Key: s.key, Token: g.Token, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+	if err := s.grant(g); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.CopyN(io.Discard, body, 200<<20); err == nil {
+		t.Error("the transfer continues")
+	}
+}

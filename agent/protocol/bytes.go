@@ -130,10 +130,13 @@ func (b *body) next() error {
 // Close ends the call.
 func (b *body) Close() error { b.stop(); return nil }
 
+// Window is the memory in bytes that a result of Compressed needs to be decompressed.
+const Window = 4 << 20
+
 // Compressed returns content as a blob: it is compressed while it is read.
 func Compressed(content io.Reader) (io.ReadCloser, error) {
 	r, w := io.Pipe()
-	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(Window))
 	if err != nil {
 		return nil, err
 	}

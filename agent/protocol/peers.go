@@ -35,7 +35,7 @@ type Sharing struct {
 	Cause string   `json:",omitempty"` // why it cannot listen; it can still receive
 }
 
-// Grant allows one host to fetch one blob once. It replaces an earlier grant for that host.
+// Grant allows one host to fetch one blob once. It ends an earlier grant for that host, and its transfer.
 type Grant struct {
 	Blob     string
 	Receiver netip.Addr

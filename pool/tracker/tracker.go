@@ -3,15 +3,15 @@
 // Package tracker decides where each host gets a blob from: from the operator, or from a
 // host that has it. It has no clock, no connections and no goroutines.
 //
-// All that hosts report may be false. The caller ends each transfer within a deadline; one
-// bad host can then delay others by a few deadlines, and cannot exclude another host.
+// All that hosts report may be false. The caller ends each transfer between hosts within a
+// deadline; one bad host can then delay others by a few deadlines, and cannot exclude another host.
 package tracker
 
 import "slices"
 
 const (
-	// Seeds is how many hosts at a time get a blob from the operator to serve it. With only
-	// one, a slow host would delay all others.
+	// Seeds is how many hosts at a time get a blob from the operator, or from outside of a rack,
+	// zone or region that has no source yet. With only one, a slow host would delay all others.
 	Seeds = 2
 	// FanOut is how many hosts one host serves at a time.
 	FanOut = 4
@@ -93,10 +93,10 @@ type shelf struct {
 
 // Tracker is the state of the transfers of one run. It is not safe for concurrent use.
 type Tracker struct {
-	hosts   map[string]*host
-	sources map[shelf][]*host
-	seeding map[string]int // transfers, by blob
-	waiting []Want
+	hosts    map[string]*host
+	sources  map[shelf][]*host
+	arriving map[shelf]int // transfers under way
+	waiting  []Want
 	// dropped and proven count the sources that are excluded, and the others that have served a blob.
 	dropped, proven int
 	off             bool
@@ -104,7 +104,7 @@ type Tracker struct {
 
 // New returns a tracker for hosts, by name. Its methods accept no other names.
 func New(places map[string]Place) *Tracker {
-	t := &Tracker{hosts: make(map[string]*host, len(places)), sources: map[shelf][]*host{}, seeding: map[string]int{}}
+	t := &Tracker{hosts: make(map[string]*host, len(places)), sources: map[shelf][]*host{}, arriving: map[shelf]int{}}
 	for name, place := range places {
 		t.hosts[name] = &host{name: name, place: place, has: map[string]bool{}}
 	}
@@ -161,12 +161,11 @@ func (t *Tracker) Withdraw(w Want) bool {
 // End records the outcome of a transfer. After a failure the caller adds the request again.
 func (t *Tracker) End(tr Transfer, outcome Outcome) {
 	receiver, source := t.hosts[tr.Host], t.hosts[tr.Source]
-	receiver.receiving = false
+	t.receive(receiver, tr.Blob, -1)
 	if outcome == Done {
 		t.Has(tr.Host, tr.Blob)
 	}
 	if tr.Kind == Seed {
-		t.seeding[tr.Blob]--
 		receiver.isolated = receiver.isolated || outcome != Done && outcome != Cancelled
 		return
 	}
@@ -218,39 +217,44 @@ func (t *Tracker) begin(w Want, busy map[shelf]bool) (tr Transfer, ok bool) {
 	case h.receiving:
 		return tr, false
 	}
-	if near, found := t.nearest(h, w.Blob); found {
-		if busy[near] {
+	// The nearest source is awaited even if others are free: links between racks are shared by many hosts.
+	for _, a := range h.place.areas() {
+		near := shelf{w.Blob, a}
+		if slices.ContainsFunc(t.sources[near], func(s *host) bool { return !slices.Contains(h.failed, s) }) {
+			return t.beginFrom(near, w, busy)
+		}
+		if t.arriving[near] >= Seeds {
 			return tr, false
 		}
-		source := idlest(t.sources[near], h.failed)
-		if source == nil {
-			busy[near] = len(h.failed) == 0
-			return tr, false
-		}
-		source.serving++
-		h.receiving = true
-		return Transfer{Want: w, Kind: Peer, Source: source.name}, true
 	}
-	switch {
-	case t.seeding[w.Blob] >= Seeds:
-		return tr, false
-	case h.dropped:
+	if h.dropped {
 		return Transfer{Want: w, Kind: Direct}, true
 	}
-	t.seeding[w.Blob]++
-	h.receiving = true
+	t.receive(h, w.Blob, 1)
 	return Transfer{Want: w, Kind: Seed}, true
 }
 
-// nearest returns the smallest area around a host that has a source for it, busy or not: the
-// links between racks are shared by many hosts.
-func (t *Tracker) nearest(h *host, blob string) (near shelf, found bool) {
-	for _, a := range h.place.areas() {
-		if slices.ContainsFunc(t.sources[shelf{blob, a}], func(s *host) bool { return !slices.Contains(h.failed, s) }) {
-			return shelf{blob, a}, true
-		}
+func (t *Tracker) beginFrom(near shelf, w Want, busy map[shelf]bool) (tr Transfer, ok bool) {
+	if busy[near] {
+		return tr, false
 	}
-	return near, false
+	h := t.hosts[w.Host]
+	source := idlest(t.sources[near], h.failed)
+	if source == nil {
+		busy[near] = len(h.failed) == 0
+		return tr, false
+	}
+	source.serving++
+	t.receive(h, w.Blob, 1)
+	return Transfer{Want: w, Kind: Peer, Source: source.name}, true
+}
+
+// receive records that a transfer to a host begins (1) or ends (-1).
+func (t *Tracker) receive(h *host, blob string, change int) {
+	h.receiving = change > 0
+	for _, a := range h.place.areas() {
+		t.arriving[shelf{blob, a}] += change
+	}
 }
 
 // idlest returns the source with the fewest transfers, or nil if all are busy. Of equal ones it

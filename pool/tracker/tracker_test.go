@@ -156,6 +156,15 @@ func (w *world) checkSource(tr tracker.Transfer) {
 	if w.faulty {
 		return
 	}
+	entering := 0
+	for _, other := range w.active {
+		if d := w.distance(tr.Host, other.Host); other.Blob == tr.Blob && d < w.distance(tr.Host, tr.Source) {
+			entering++
+		}
+	}
+	if entering >= tracker.Seeds {
+		w.failf("%v, while %d copies are on their way to nearer hosts", tr, entering)
+	}
 	for other := range w.places {
 		if w.has[pair{other, tr.Blob}] && w.distance(tr.Host, other) < w.distance(tr.Host, tr.Source) {
 			w.failf("%v: %s is nearer", tr, other)

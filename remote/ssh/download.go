@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
 
@@ -54,6 +55,10 @@ curl -q --config - | head -c "$4" | sh -c "$script" muster-download "$@"
 // noCurl is an exit code of downloadScript.
 const noCurl = 67
 
+// ownFault matches errors of curl that no server causes: an unknown or missing feature, and an
+// address that the host does not have (libcurl-errors(3)).
+var ownFault = regexp.MustCompile(`(?m)^curl: (\((1|2|4|45|48)\)|try 'curl --help')`)
+
 // OriginError reports that a download has failed because of the server, or of the network.
 type OriginError struct{ Reason string }
 
@@ -77,7 +82,11 @@ func (c *Conn) Download(ctx context.Context, dest string, mode fs.FileMode, from
 	case noCurl:
 		return errors.New("curl is not installed")
 	case wrongSum:
-		return &OriginError{lastLine(exit.Stderr, "the data differs from its SHA-256")}
+		reason := lastLine(exit.Stderr, "the data differs from its SHA-256")
+		if ownFault.MatchString(exit.Stderr) {
+			return errors.New(reason)
+		}
+		return &OriginError{reason}
 	case notWritten:
 		return notWrittenError(exit.Stderr, strings.TrimSpace(string(res.Stdout)), size)
 	}
