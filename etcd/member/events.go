@@ -16,6 +16,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -91,7 +92,6 @@ func (e Events) store(ctx context.Context, started func()) error {
 	if err != nil {
 		return err
 	}
-	running.Store(server.Server)
 	select {
 	case <-server.Server.ReadyNotify():
 	case err := <-server.Err():
@@ -99,13 +99,27 @@ func (e Events) store(ctx context.Context, started func()) error {
 	case <-ctx.Done():
 		return stopEarly(server, nil)
 	}
-	started()
-	err = e.watch(ctx, server)
+	if err = seed(ctx, server.Server); err == nil {
+		running.Store(server.Server)
+		started()
+		err = e.watch(ctx, server)
+	}
 	server.Close()
 	if err != nil {
 		return err
 	}
 	return e.keep()
+}
+
+// seed creates the key by which API servers agree on compactions. One that has seen it in another server, or before the
+// data were deleted, panics if it is missing (k8s.io/apiserver/pkg/storage/etcd3/compact.go, Compact).
+func seed(ctx context.Context, server *etcdserver.EtcdServer) error {
+	key := []byte("compact_rev_key")
+	found, err := server.Range(ctx, &pb.RangeRequest{Key: key})
+	if err == nil && found.Count == 0 {
+		_, err = server.Put(ctx, &pb.PutRequest{Key: key, Value: []byte("0")})
+	}
+	return err
 }
 
 // watch returns why a server cannot continue, or nil when the context ends.
@@ -164,6 +178,7 @@ func flush(path string) error {
 }
 
 // embedded configures a server without peers. It does not wait for the disk, which may be that of the cluster's database.
+// It refuses requests until running is set.
 func (e Events) embedded(running *atomic.Pointer[etcdserver.EtcdServer]) (*embed.Config, error) {
 	const name, peer = "events", "https://127.0.0.1:2380" // etcd requires one; nothing connects to it
 	cfg, err := isolated(etcd.Config{Name: name, DataDir: e.DataDir, AdvertisePeerURLs: []string{peer}})
@@ -178,7 +193,16 @@ func (e Events) embedded(running *atomic.Pointer[etcdserver.EtcdServer]) (*embed
 	cfg.WarningUnaryRequestDuration = embed.DefaultWarningUnaryRequestDuration
 	cfg.GRPCAdditionalServerOptions = append(cfg.GRPCAdditionalServerOptions, grpc.ChainStreamInterceptor(
 		func(service any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-			return handle(service, foreignWatches{stream, running})
+			if server := running.Load(); server != nil {
+				return handle(service, foreignWatches{stream, server})
+			}
+			return rpctypes.ErrGRPCNoLeader
+		}), grpc.ChainUnaryInterceptor(
+		func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+			if running.Load() == nil {
+				return nil, rpctypes.ErrGRPCNoLeader // after which clients try again
+			}
+			return handle(ctx, request)
 		}))
 	return cfg, nil
 }
@@ -187,7 +211,7 @@ func (e Events) embedded(running *atomic.Pointer[etcdserver.EtcdServer]) (*embed
 // one, and would silently get no Events until then.
 type foreignWatches struct {
 	grpc.ServerStream
-	running *atomic.Pointer[etcdserver.EtcdServer]
+	server *etcdserver.EtcdServer
 }
 
 // RecvMsg makes such a revision negative. etcd answers that it is compacted, and clients list again
@@ -197,7 +221,7 @@ func (w foreignWatches) RecvMsg(m any) error {
 		return err
 	}
 	request, _ := m.(*pb.WatchRequest)
-	if create, server := request.GetCreateRequest(), w.running.Load(); create != nil && server != nil && create.StartRevision > server.KV().Rev()+1 {
+	if create := request.GetCreateRequest(); create != nil && create.StartRevision > w.server.KV().Rev()+1 {
 		create.StartRevision = -1
 	}
 	return nil

@@ -95,7 +95,7 @@ func TestEventsMoveToTheNextServerAndBack(t *testing.T) {
 	all[1].start()
 	all[2].start()
 	watch := all[2].api.Watch(t.Context(), "first", clientv3.WithRev(1))
-	for range 3 {
+	for range 5 {
 		all[1].put("first")
 		<-watch
 	}
@@ -108,6 +108,7 @@ func TestEventsMoveToTheNextServerAndBack(t *testing.T) {
 			t.Errorf("a watch of the former server ends with %v, after which clients do not list again", err)
 		}
 	}
+	all[1].has("compact_rev_key", 1) // without which API servers panic
 	all[1].put("second")
 	all[2].has("second", 1)
 
