@@ -18,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
@@ -46,7 +47,7 @@ const bestShell = `echo "The shell is process $$."; export TERM=xterm-256color; 
 // administrator's key stays there, and the audit log has the request. The caller closes it, also after the end of ctx.
 func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (remote.Terminal, error) {
 	host, err := firstAnswer(ctx, newReader(ctx, c.Inventory, c.Pool).control, func(ctx context.Context, host string) (string, error) {
-		_, err := get(ctx, c.Inventory, []string{host}, c.Pool, "/readyz")
+		_, err := get(ctx, c.Inventory, []string{host}, c.Pool, kubernetes.ServingPath)
 		return host, err
 	})
 	if err != nil {

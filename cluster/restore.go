@@ -78,7 +78,7 @@ func (g Restore) readable(inv inventory.Inventory) error {
 // some other place.
 func keepsNetworks(has, wants inventory.Network, place string) error {
 	pods := wants.Pods
-	if wants.Contains(has.Pods) { // it may grow
+	if wants.Contains(has.Pods) && !wants.PodsBySize { // it may grow
 		pods = has.Pods
 	}
 	cni := wants.CNI
@@ -89,7 +89,7 @@ func keepsNetworks(has, wants inventory.Network, place string) error {
 		name       string
 		has, wants any
 	}{
-		{"pods", has.Pods, pods}, {"services", has.Services, wants.Services}, {"domain", has.Domain, wants.Domain}, {"cni", has.CNI, cni},
+		{"pods", has.Pods, pods}, {"nodeMask", has.Mask(), wants.Mask()}, {"services", has.Services, wants.Services}, {"domain", has.Domain, wants.Domain}, {"cni", has.CNI, cni},
 	} {
 		if has, wants := fmt.Sprint(part.has), fmt.Sprint(part.wants); has != wants {
 			return fmt.Errorf("network.%s is %s in %s, and %s in the inventory: a cluster keeps its networks", part.name, has, place, wants)
@@ -137,7 +137,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	begins := []plan.ID{
 		id(server, "cert", "authorities"), id(server, "cert", ""), id(member, "cert", ""),
 		id(member, "etcd", "install"), id(member, "etcd", ""),
-		id(server, "control-plane", "install"), id(server, "control-plane", "keys"), id(server, "control-plane", ""),
+		id(server, "control-plane", "install"), id(server, "control-plane", "keys"), id(server, "control-plane", "events"), id(server, "control-plane", ""),
 	}
 	p := whole.Only(func(t plan.Task) bool {
 		h, _ := c.Inventory.Host(t.Host)
@@ -269,7 +269,7 @@ func (g Restore) stop(inv inventory.Inventory, s State, member string) []plan.Ta
 			continue
 		}
 		t := plan.Task{Host: h.Name, Phase: "restore", Part: "stop"}
-		for _, service := range []services.Service{services.VIP(), services.APIServer(), services.Scheduler(), services.ControllerManager(), services.Etcd()} {
+		for _, service := range []services.Service{services.VIP(), services.APIServer(), services.Scheduler(), services.ControllerManager(), services.Events(), services.Etcd()} {
 			if slices.ContainsFunc(service.Roles, h.Has) && (service.Wanted == nil || service.Wanted(inv)) {
 				t.Steps = append(t.Steps, step.Stopped{Unit: service.Unit})
 			}

@@ -43,6 +43,7 @@ func TestRestorePlans(t *testing.T) {
 		{"three on new machines", stacked(3, 0), func(s *sim) { s.dies("cp-1", "cp-2", "cp-3"); s.erased("cp-1"); s.erased("cp-2"); s.erased("cp-3") }},
 		{"three of which the first is lost", stacked(3, 1), func(s *sim) { s.dies("cp-1") }},
 		{"etcd on hosts of its own", []string{"cp-1 control-plane", "db-1 etcd", "w-1 worker"}, func(*sim) {}},
+		{"with an etcd for Events", stacked(1, 0), func(s *sim) { s.Inventory.API.Events = inventory.SeparateEvents }},
 	} {
 		s := newSim(t, test.roles...)
 		test.state(s)

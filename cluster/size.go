@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/templates"
 )
 
 // AnnounceSize returns why services restart if the cluster has the settings for another number of hosts than it
@@ -33,6 +34,9 @@ func (c *Cluster) AnnounceSize(s State, g Goal) string {
 		}
 		text := fmt.Sprintf("The cluster has the settings for up to %d hosts. With %d it gets those for up to %d, which restarts %s; pods keep running.",
 			has.Hosts, c.Inventory.Planned(), wants.Hosts, restart)
+		if wants.ControlPlaneMiB > has.ControlPlaneMiB && !h.Has(inventory.Worker) {
+			text += fmt.Sprintf(" Control planes reserve up to %d GiB then, and end pods of their own that no longer fit.", wants.ControlPlaneMiB>>10)
+		}
 		if len(converge.Hosts) > 0 {
 			text += " Run `muster apply` for that afterwards."
 		}
@@ -42,6 +46,13 @@ func (c *Cluster) AnnounceSize(s State, g Goal) string {
 		return text
 	}
 	return ""
+}
+
+// AddsEvents reports whether running control planes get an etcd for Events, whose port a firewall may not have open yet.
+func (c *Cluster) AddsEvents(s State) bool {
+	return c.Inventory.OwnEvents() && slices.ContainsFunc(c.Inventory.WithRole(inventory.ControlPlane), func(h inventory.Host) bool {
+		return s.Facts[h.Name].Served && !slices.Contains(s.Facts[h.Name].Installed, templates.EventsService)
+	})
 }
 
 // keepsNetwork refuses an inventory in which the subnets of a running cluster would change without a line that asks

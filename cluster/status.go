@@ -383,6 +383,9 @@ func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
 		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: holdTime})
 		return
 	}
+	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
+		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: holdTime})
+	}
 	if slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
 		l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: holdTime})
 	}

@@ -8,10 +8,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/http"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/host"
@@ -113,7 +114,12 @@ func (h prober) checks(as host.Credentials) link {
 		if len(failing) == 0 {
 			failing = []string{err.Error()}
 		}
-		return found("api-checks", "the API server runs and is not ready", append(failing, h.log(ctx, templates.APIServerService)...)...)
+		unit := templates.APIServerService
+		if !slices.ContainsFunc(failing, func(check string) bool { return !strings.Contains(check, "[-]etcd-override") }) {
+			unit = templates.EventsService
+			failing = append(failing, "only the etcd for Events does not answer: "+unit)
+		}
+		return found("api-checks", "the API server runs and is not ready", append(failing, h.log(ctx, unit)...)...)
 	}
 }
 

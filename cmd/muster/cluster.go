@@ -204,7 +204,7 @@ func (s *session) survey(ctx context.Context, hosts ...string) (cluster.State, e
 		return have, err
 	}
 	s.warnLeftOut(have)
-	if !have.New(s.Names()) { // a host of the cluster has had its checks
+	if !have.New(s.Names()) && !s.AddsEvents(have) { // a host of the cluster has had its checks
 		return have, nil
 	}
 	return s.tryPorts(ctx, have, hosts...)

@@ -24,6 +24,7 @@ func TestEvents(t *testing.T) {
 		{Name: "cp-1", Roles: []string{"control-plane"}, MemoryMiB: 2048}, {Name: "cp-2", Roles: []string{"control-plane", "etcd"}, MemoryMiB: 2048},
 	}})
 	bare := u.states(t, "cp-1", "cp-2")
+	u.edit(t, "\nhosts:\n", "\narguments: {kube-apiserver: {etcd-compaction-interval: 10s}}\nhosts:\n") // which has to cope with each server
 	u.muster(t, "init")
 	for _, part := range []struct {
 		name string
@@ -98,6 +99,11 @@ func (u *user) eventsLost(t *testing.T) {
 	u.on(t, "cp-2", "systemctl start muster-events")
 	u.event(t, "cp-1", "third")
 	u.events(t, "cp-2", "third")
+	for _, m := range []string{"cp-1", "cp-2"} {
+		if crashes := u.on(t, m, "journalctl -u kube-apiserver -o cat | grep -A20 '^panic:' || true"); crashes != "" {
+			t.Errorf("the API server of %s: %s", m, crashes)
+		}
+	}
 }
 
 // asAdmin runs kubectl on a control plane, with its API server or its balancer.

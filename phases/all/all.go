@@ -104,7 +104,9 @@ func Join(c phases.Cluster, p plan.Plan, hosts []string) plan.Plan {
 		copies := asked && len(hosts) > 0 && backup.CopiesInventory(t)
 		h, _ := c.Host(t.Host)
 		shares := together[t.Phase] && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd))
-		return takesPart(t.Host) && (named(t.About()) || shares || renews || copies)
+		// A control plane without a member has no certificate for the etcd of Events before it gets one.
+		certifies := t.ID() == cert.Task(t.Host) && together[controlplane.Phase{}.Name()] && c.OwnEvents() && h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
+		return takesPart(t.Host) && (named(t.About()) || shares || renews || copies || certifies)
 	}))
 }
 

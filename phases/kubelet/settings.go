@@ -13,7 +13,7 @@ func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig,
 	dns, err := c.ServiceIP(phases.DNSIndex)
 	f := c.Facts[h.Name]
 	reserved := templates.ReservedOf(f.CPUs, f.MemoryMiB)
-	if h.Has(inventory.ControlPlane) {
+	if !h.Has(inventory.Worker) { // pods of a worker would end if they no longer fit
 		reserved = reserved.AtLeast(c.Size().ControlPlaneMiB, f.MemoryMiB)
 	}
 	return templates.KubeletConfig{

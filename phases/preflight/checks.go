@@ -26,7 +26,8 @@ const (
 	minDiskImages         = 2048
 	minDiskEtcd           = 1024
 	minDiskPods           = 256
-	minDiskAudit          = 300 // for the audit log
+	minDiskAudit          = 300  // for the audit log
+	minDiskEvents         = 2560 // the quota of their etcd, and its log
 	minDiskSmall          = 32
 	minFiles              = 5000
 )
@@ -136,7 +137,7 @@ var checks = []check{
 	{"etcd-spread", Warning, sharedFate,
 		"less than half of the members of etcd in each zone or rack", "give the role etcd to hosts in three zones or racks: the loss of this one stops the API"},
 	{"disk", Error, littleDisk,
-		"free space: 1024 MiB in /opt, 2048 MiB in /var/lib/containerd, 1024 MiB in /var/lib/etcd, 256 MiB in /var/lib/kubelet and /var/lib, 300 MiB in /var/log on control planes, 32 MiB in /run and /etc; and 5000 files",
+		"free space: 1024 MiB in /opt, 2048 MiB in /var/lib/containerd, 1024 MiB in /var/lib/etcd, 256 MiB in /var/lib/kubelet and /var/lib (2816 with an etcd for Events), 300 MiB in /var/log on control planes, 32 MiB in /run and /etc; and 5000 files",
 		"free some space, or mount a larger disk there"},
 	{"mounts", Error, mounts,
 		"writable file systems, and no noexec on /opt", "mount them again without ro and noexec, and correct /etc/fstab"},

@@ -33,7 +33,11 @@ func rooms(s subject) []room {
 	if s.host.Has(inventory.ControlPlane) && s.inventory.API.Audit.Path != inventory.AuditNone {
 		all = append(all, room{logDir, minDiskAudit})
 	}
-	return append(all, room{"/var/lib", minDiskPods}, room{"/run", minDiskSmall}, room{"/etc", minDiskSmall})
+	lib := room{"/var/lib", minDiskPods}
+	if s.host.Has(inventory.ControlPlane) && s.inventory.OwnEvents() {
+		lib.min += minDiskEvents
+	}
+	return append(all, lib, room{"/run", minDiskSmall}, room{"/etc", minDiskSmall})
 }
 
 func littleDisk(s subject) string {
