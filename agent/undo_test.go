@@ -45,7 +45,6 @@ func secondSettings() step.List {
 		step.Sysctls{Values: map[string]string{"vm.b": "3"}},
 		step.Registries{Hosts: []step.RegistryHosts{{Name: "new.example"}}},
 		step.Unit{Name: "app.service", Inputs: []string{"/etc/app.conf", "/etc/app.d/more/new.conf"}},
-		step.File{Path: "/etc/systemd/system/new.service", Mode: 0o644, Data: "new"}, step.Unit{Name: "new.service"},
 		settingsObject("a", "size: new, added: x"), settingsObject("b", "size: new"),
 	}
 }
@@ -188,15 +187,22 @@ func TestUndoNoticesLaterChanges(t *testing.T) {
 }
 
 func TestStepsThatCannotBeUndone(t *testing.T) {
-	for reason, s := range map[step.Reason]step.Step{
-		step.ReasonKeys:     conf("password: second"),
-		step.ReasonMembers:  step.File{Path: templates.EtcdInitialPath, Mode: 0o644},
-		step.ReasonPrograms: step.Program{Path: "/etc/app.conf", Target: "/opt/new"},
-		step.ReasonData:     step.Object{Path: "/api/v1/namespaces", Name: "a", YAML: "{kind: Namespace}"},
-		step.ReasonOther:    step.Stopped{Unit: "app.service"},
+	for _, c := range []struct {
+		reason step.Reason
+		step   step.Step
+	}{
+		{step.ReasonKeys, conf("password: second")},
+		{step.ReasonKeys, step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: "{}"}},
+		{step.ReasonMembers, step.File{Path: templates.EtcdInitialPath, Mode: 0o644}},
+		{step.ReasonPrograms, step.Program{Path: "/etc/app.conf", Target: "/opt/new"}},
+		{step.ReasonData, step.Object{Path: "/api/v1/namespaces", Name: "a", YAML: "{kind: Namespace}"}},
+		{step.ReasonVersion, step.File{Path: appUnit, Mode: 0o644, Data: "--emulated-version=1.36"}},
+		{step.ReasonOther, step.File{Path: "/etc/systemd/system/new.service", Mode: 0o644}},
+		{step.ReasonOther, step.Stopped{Unit: "app.service"}},
 	} {
+		reason, s := c.reason, c.step
 		h := configured(t)
-		h.succeed(t, conf("password: first"))
+		h.succeed(t, conf("password: first"), step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: `{"a": "kind: Secret"}`})
 		run := h.succeed(t, step.File{Path: appUnit, Mode: 0o644, Data: "new"}, s)
 		if u, _ := h.undoable(run); u.Obstacle == nil || *u.Obstacle != (step.Obstacle{Reason: reason, Step: s.String()}) || len(u.Targets) > 0 {
 			t.Errorf("%s: %+v, %+v", s, u, u.Obstacle)

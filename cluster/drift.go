@@ -54,6 +54,7 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 		d.Drifted[name] = []string{"it is part of the cluster, and not in the inventory"}
 	}
 	if len(f.Report.Tasks) > 0 { // whose errors are in Unknown
+		d.addUnanswered(c, s)
 		return d, context.Cause(ctx)
 	}
 	for _, name := range s.remaining(c.Names()) {
@@ -75,6 +76,25 @@ func (d *Drift) addLeftOut(s State) {
 		default:
 			d.Unknown[name] = err.Error()
 		}
+	}
+}
+
+// addUnanswered notes the lists that the cluster has not returned, without which a plan leaves files as they are, and
+// hosts that the inventory lacks are not found.
+func (d *Drift) addUnanswered(c *Cluster, s State) {
+	var reason string
+	switch {
+	case s.Nodes == nil:
+		reason = "no API server has listed the nodes"
+	case s.Members == nil:
+		reason = "etcd has not listed its members"
+	case s.NoRevocations != nil:
+		reason = fmt.Sprintf("whose certificates are refused is not known: %v", s.NoRevocations)
+	default:
+		return
+	}
+	for _, name := range c.ControlPlanes() {
+		d.Unknown[name] = cmp.Or(d.Unknown[name], reason)
 	}
 }
 

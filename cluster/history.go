@@ -59,6 +59,7 @@ func (c *Cluster) endRecord(ctx context.Context, r *record, p plan.Plan, failure
 		return
 	}
 	r.run.Outcome, r.run.Seconds = history.Succeeded, time.Since(r.run.Begun).Round(time.Millisecond).Seconds()
+	r.run.Effective = r.changed
 	if failure != nil {
 		r.run.Outcome = history.Failed
 	}
@@ -81,6 +82,8 @@ const (
 	goalAccept  = "AcceptUpgrade"
 )
 
+func nameOf[G Goal]() string { return reflect.TypeFor[G]().Name() }
+
 // goalName returns plan.Plan.Goal.
 func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
 	converge, is := g.(Converge)
@@ -88,9 +91,9 @@ func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
 	case !is:
 		return reflect.TypeOf(g).Name()
 	case converge.Restored:
-		return "Restore"
+		return nameOf[Restore]()
 	case converge.StartStopped:
-		return "EndStandby"
+		return nameOf[EndStandby]()
 	case converge.accepts(s):
 		return goalAccept
 	case s.Upgrades(inv):

@@ -74,8 +74,8 @@ func (c *Cluster) Save(f Forecast, g Converge) (saved.Plan, error) {
 }
 
 // Verify returns a *StaleError unless the plan for a state and a goal would change exactly what a saved one has. The
-// result stays true for as long as the pool has the locks of the hosts.
-func (c *Cluster) Verify(ctx context.Context, then saved.Plan, s State, g Converge) error {
+// result stays true for as long as the pool has the locks of the hosts. With begun, steps may be done already.
+func (c *Cluster) Verify(ctx context.Context, then saved.Plan, s State, g Converge, begun bool) error {
 	f, err := c.Forecast(ctx, s, g)
 	if err != nil {
 		return err
@@ -83,6 +83,9 @@ func (c *Cluster) Verify(ctx context.Context, then saved.Plan, s State, g Conver
 	now, err := c.Save(f, g)
 	if err != nil {
 		return err
+	}
+	if begun {
+		then = then.Rest(now)
 	}
 	return Stale(then.Compare(now))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/pool"
 )
 
 // Undo restores what the last run has changed, together with the runs directly before it that have not succeeded
@@ -52,7 +53,11 @@ func (c *Cluster) assessUndo(ctx context.Context, s State) (State, error) {
 	if err != nil {
 		return s, err
 	}
-	if s.Undo.Runs = lastChange(history.Merge(byHost)); len(s.Undo.Runs) > 0 {
+	runs, err := history.Sequence(byHost, c.ControlPlanes())
+	if err != nil {
+		return s, fmt.Errorf("find the last run: %w: compare the files in /var/lib/muster/history on the hosts; to undo a change, %s", err, applyAgain)
+	}
+	if s.Undo.Runs = lastChange(runs); len(s.Undo.Runs) > 0 {
 		s.Undo.Hosts, err = c.Pool.Undoable(ctx, hosts, s.Undo.ids())
 	}
 	return s, err
@@ -60,7 +65,7 @@ func (c *Cluster) assessUndo(ctx context.Context, s State) (State, error) {
 
 // lastChange returns the runs that an Undo is about, oldest first, from a history.
 func lastChange(runs []history.Run) []history.Run {
-	last := slices.IndexFunc(runs, func(r history.Run) bool { return r.Changed > 0 })
+	last := slices.IndexFunc(runs, func(r history.Run) bool { return r.Changed > 0 || r.Effective })
 	if last < 0 {
 		return nil
 	}
@@ -80,35 +85,35 @@ func lastChange(runs []history.Run) []history.Run {
 }
 
 // apart are the goals whose runs no other run continues.
-var apart = []string{"Undo", "Rolling", "Maintain", "PutAside", "Sample"}
+var apart = []string{nameOf[Undo](), nameOf[Rolling](), nameOf[Maintain](), nameOf[PutAside](), nameOf[Sample]()}
 
 const applyAgain = "take the change out of the inventory file, and run `muster apply`"
 
 // goalReasons has why runs for a goal cannot be undone. Those for Converge, and for no goal, depend on their steps.
 var goalReasons = map[string]string{
-	goalApply:       "",
-	"":              "",
-	goalInstall:     "it has installed the cluster: `muster reset` removes it",
-	goalJoin:        "hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out",
-	goalUpgrade:     "it has changed the version of Kubernetes, which needs drains and an order of its own: `muster rollback` returns from an upgrade, and `muster apply` from a rollback",
-	goalAccept:      "the cluster may have objects now that the version before cannot read: only `muster restore` of a backup from before returns to it",
-	goalRoles:       "hosts have left the cluster and joined with other roles: " + applyAgain,
-	"UpgradeEtcd":   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the version before",
-	"DowngradeEtcd": "it has downgraded etcd and its data: `muster apply` upgrades it again",
-	"Remove":        "hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again",
-	"Replace":       "the former machine is refused for good: `muster remove HOST` takes the new one out",
-	"Recover":       "it has removed members from etcd: `muster replace HOST` restores each of them",
-	"Reset":         "it has deleted data of the cluster: `muster reset` completes it, and `muster restore BACKUP` creates the cluster again",
-	"Restore":       "it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup",
-	"RotateCA":      "it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again",
-	"RotateKeys":    "it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again",
-	"Rolling":       "muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`",
-	"Maintain":      "it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods",
-	"PutAside":      "it has put aside what another cluster had left: `muster reset` restores it",
-	"Sample":        "it has started a Deployment: delete it with kubectl",
-	"Standby":       standbyReason,
-	"EndStandby":    standbyReason,
-	"StandDown":     standbyReason,
+	goalApply:               "",
+	"":                      "",
+	goalInstall:             "it has installed the cluster: `muster reset` removes it",
+	goalJoin:                "hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out",
+	goalUpgrade:             "it has changed the version of Kubernetes, which needs drains and an order of its own: `muster rollback` returns from an upgrade, and `muster apply` from a rollback",
+	goalAccept:              "the cluster may have objects now that the version before cannot read: only `muster restore` of a backup from before returns to it",
+	goalRoles:               "hosts have left the cluster and joined with other roles: " + applyAgain,
+	nameOf[UpgradeEtcd]():   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the version before",
+	nameOf[DowngradeEtcd](): "it has downgraded etcd and its data: `muster apply` upgrades it again",
+	nameOf[Remove]():        "hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again",
+	nameOf[Replace]():       "the former machine is refused for good: `muster remove HOST` takes the new one out",
+	nameOf[Recover]():       "it has removed members from etcd: `muster replace HOST` restores each of them",
+	nameOf[Reset]():         "it has deleted data of the cluster: `muster reset` completes it, and `muster restore BACKUP` creates the cluster again",
+	nameOf[Restore]():       "it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup",
+	nameOf[RotateCA]():      "it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again",
+	nameOf[RotateKeys]():    "it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again",
+	nameOf[Rolling]():       "muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`",
+	nameOf[Maintain]():      "it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods",
+	nameOf[PutAside]():      "it has put aside what another cluster had left: `muster reset` restores it",
+	nameOf[Sample]():        "it has started a Deployment: delete it with kubectl",
+	nameOf[Standby]():       standbyReason,
+	nameOf[EndStandby]():    standbyReason,
+	nameOf[StandDown]():     standbyReason,
 }
 
 const standbyReason = "it has changed which site runs the cluster or is ready to: see docs/operations/second-site.md"
@@ -116,22 +121,20 @@ const standbyReason = "it has changed which site runs the cluster or is ready to
 // stepReasons has why steps cannot be undone.
 var stepReasons = map[step.Reason]string{
 	step.ReasonMembers:  "has changed the members of the cluster or their networks: `muster remove HOST` takes a host out; for other changes " + applyAgain,
-	step.ReasonKeys:     "has replaced a key or a password, and former ones are not kept: " + applyAgain,
+	step.ReasonKeys:     "has replaced a key, a password or what looks like one, and former ones are not kept: " + applyAgain,
 	step.ReasonPrograms: "has replaced a program, which may have converted its data: run `muster apply --bundle BUNDLE` with the former bundle",
 	step.ReasonAddons:   "has changed which objects add-ons have, and these may have data: use `muster addons enable` or `muster addons disable`",
+	step.ReasonVersion:  "has changed which version the API server emulates, and it may have written data of the newer one: `muster rollback` returns from an upgrade that is not accepted",
 	step.ReasonData:     "has created an object whose deletion deletes pods or data: " + applyAgain,
 }
 
 func (Undo) validate(inventory.Inventory) error { return nil }
 
 func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
-	var servers []string
-	for _, h := range c.Inventory.Hosts {
-		if serves(h) { // they know of all runs, and have to be undone alike
-			servers = append(servers, h.Name)
-		}
-	}
-	if err := cmp.Or(s.own(c.Inventory, c.Names()), s.Unreachable(servers...)); err != nil {
+	s.LeftOut = maps.Clone(s.LeftOut)
+	maps.DeleteFunc(s.LeftOut, func(_ string, err error) bool { return errors.Is(err, pool.ErrNotInstalled) }) // no run has changed them
+	servers := names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return !serves(h) }))
+	if err := cmp.Or(s.own(c.Inventory, c.Names()), s.Unreachable(servers...)); err != nil { // they know of all runs, and have to stay alike
 		return plan.Plan{}, err
 	}
 	u := s.Undo
@@ -173,7 +176,7 @@ func (u UndoState) refusal() error {
 func hostReason(h step.Undoable) string {
 	switch {
 	case h.Later != "":
-		return fmt.Sprintf("run %s came after it, although the clocks of the operators say otherwise: %s", h.Later, applyAgain)
+		return fmt.Sprintf("run %s came after it, and is not part of the same change: %s", h.Later, applyAgain)
 	case h.Obstacle != nil:
 		return fmt.Sprintf("the step %q %s", h.Obstacle.Step, cmp.Or(stepReasons[h.Obstacle.Reason], "has no inverse: "+applyAgain))
 	case h.Missing != "":

@@ -100,10 +100,14 @@ func (t *Task) Change(ctx context.Context, h *host.Host, s step.Step) error {
 	if t == nil {
 		return nil
 	}
-	if err := t.record.change(line{Change: Describe(s), Of: t.id, At: t.now()}); err != nil {
-		return err
+	err := t.record.change(line{Change: Describe(s), Of: t.id, At: t.now()})
+	if err == nil {
+		err = t.keepInverses(ctx, h, s)
 	}
-	return t.keepInverses(ctx, h, s)
+	if _, is := s.(step.Command); is || len(t.record.run.Undoes) > 0 {
+		return nil // these need no inverse, and may be what frees a full disk
+	}
+	return err
 }
 
 func (r *record) change(l line) error {

@@ -188,42 +188,29 @@ func pending(h *host.Host, runs []string) (changed []string, later string, err e
 	return changed, later, err
 }
 
-// targets returns what runs have changed, in the order in which it is restored: new units are stopped before their
-// files are removed, and the others are restarted last, in the order of the runs.
+// targets returns what runs have changed, in the order in which it is restored: by kind, and then as in the runs.
 func targets(h *host.Host, runs []string) ([]step.Target, error) {
 	var all []step.Target
-	rank := make(map[step.Target]int)
+	seen := make(map[step.Target]bool)
 	for _, run := range runs {
 		inverses, err := readInverses(h, run)
 		if err != nil {
 			return nil, err
 		}
 		for _, inverse := range inverses {
-			t := inverse.Target
-			if rank[t] != 0 {
-				continue
+			if t := inverse.Target; !seen[t] {
+				all, seen[t] = append(all, t), true
 			}
-			s, err := step.Revert{Runs: runs, Target: t}.Step(h)
-			if err != nil {
-				return nil, err
-			}
-			all, rank[t] = append(all, t), rankOf(t, s)
 		}
 	}
+	kinds := []step.TargetKind{step.TargetFile, step.TargetDirectory, step.TargetSysctl, step.TargetUnit, step.TargetObject}
 	slices.SortStableFunc(all, func(a, b step.Target) int {
 		if a.Kind == step.TargetDirectory && b.Kind == step.TargetDirectory {
 			return cmp.Compare(b.Name, a.Name) // a directory before its parent
 		}
-		return cmp.Compare(rank[a], rank[b])
+		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
 	})
 	return all, nil
-}
-
-func rankOf(t step.Target, s step.Step) int {
-	if _, stops := s.(step.Stopped); stops {
-		return 1
-	}
-	return 2 + slices.Index([]step.TargetKind{step.TargetFile, step.TargetDirectory, step.TargetSysctl, step.TargetUnit, step.TargetObject}, t.Kind)
 }
 
 // readInverses returns those of a run, in its order.

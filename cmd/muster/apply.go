@@ -24,7 +24,7 @@ type runFlags struct {
 	output string
 	yes    bool // does not ask before a host loses a role
 	// verify returns why a state must not be changed; it may be nil.
-	verify func(cluster.State) error
+	verify func(have cluster.State, begun bool) error
 }
 
 func (f *runFlags) add(cmd *cobra.Command) {
@@ -180,7 +180,7 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 	}
 	have, p, err := s.prepare(ctx, hosts, g)
 	if err == nil && flags.verify != nil {
-		err = flags.verify(have)
+		err = flags.verify(have, false)
 	}
 	if err != nil {
 		return untouched(err)
@@ -193,7 +193,10 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 		if first, err = s.upgradeEtcd(ctx, have); err != nil {
 			return err
 		}
-		if have, p, err = s.prepare(ctx, hosts, g); err != nil {
+		if have, p, err = s.prepare(ctx, hosts, g); err == nil && flags.verify != nil {
+			err = flags.verify(have, true)
+		}
+		if err != nil {
 			return fmt.Errorf("etcd was upgraded, and the other changes have not begun: %w", err)
 		}
 	}

@@ -80,6 +80,9 @@ func (d *description) tasks(equal []plan.TaskReport) {
 	}
 	fmt.Fprintln(d)
 	for i, e := range first.Pending {
+		if e.State == step.Unknown {
+			e.Text += " (not checked)"
+		}
 		fmt.Fprintln(d, "  +", e.Text)
 		d.differences(equal, i)
 	}
@@ -133,6 +136,6 @@ func (d *description) lines(difference string) {
 		fmt.Fprintln(d, strings.TrimRight("      "+line, " "))
 	}
 	if more := len(lines) - mostDifferingLines; more > 0 {
-		fmt.Fprintf(d, "      (%s, which -o json has)\n", plural(more, "more line"))
+		fmt.Fprintf(d, "      (%s; -o json has up to 16 KiB)\n", plural(more, "more line"))
 	}
 }

@@ -72,6 +72,6 @@ func (s *session) applySaved(ctx context.Context, then saved.Plan, g cluster.Con
 	if err := cluster.Stale(then.Origin.Compare(s.Origin(g))); err != nil {
 		return errors.Join(err, cluster.ErrNothingChanged)
 	}
-	flags.verify = func(have cluster.State) error { return s.Verify(ctx, then, have, g) }
+	flags.verify = func(have cluster.State, begun bool) error { return s.Verify(ctx, then, have, g, begun) }
 	return s.converge(ctx, g.Hosts, g, flags)
 }

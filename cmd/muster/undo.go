@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/pool"
 )
 
 func newUndoCommand(s streams) *cobra.Command {
@@ -32,7 +34,10 @@ func newUndoCommand(s streams) *cobra.Command {
 				return err
 			}
 			defer c.close()
-			c.LeaveOut = cluster.Absent
+			c.Pool.Guest = true // another muster-node would be a change of its own
+			c.LeaveOut = func(h inventory.Host, err error) bool {
+				return cluster.Absent(h, err) || errors.Is(err, pool.ErrNotInstalled)
+			}
 			return c.undoLast(cmd.Context(), flags, dry)
 		},
 	}
@@ -66,6 +71,9 @@ func (s *session) undoLast(ctx context.Context, flags runFlags, dry bool) error 
 		return errors.Join(err, partial)
 	}
 	s.warnDisruption(have, p)
+	if partial != nil {
+		s.warn("whether the run can be undone on " + cluster.ShortList(p.LeftOut) + " is not known")
+	}
 	if err := s.confirm(ctx, flags.yes, "This undoes "+plural(len(have.Undo.Runs), "run")+"."); err != nil {
 		return err
 	}
@@ -80,6 +88,9 @@ func (s *session) undoLast(ctx context.Context, flags runFlags, dry bool) error 
 
 func (s *session) planUndo(ctx context.Context) (cluster.State, plan.Plan, error) {
 	have, err := s.observe(ctx)
+	if errors.Is(err, pool.ErrOtherRelease) {
+		err = errors.Join(err, errors.New("an undo needs the bundle that the hosts have: name it with --bundle"))
+	}
 	if err != nil {
 		return have, plan.Plan{}, err
 	}

@@ -54,7 +54,8 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 		}
 	}
 	api.Steps = append(api.Steps, rollouts...)
-	if slices.ContainsFunc(targets, func(t step.Target) bool { return t.Kind == step.TargetUnit }) {
+	repairs := len(own.Steps) > 0 && slices.Contains(c.Down, h.Name) // it has a slot, which it has to return
+	if repairs || slices.ContainsFunc(targets, func(t step.Target) bool { return t.Kind == step.TargetUnit }) {
 		own.Steps, own.Lane = append(own.Steps, serving(c, h)...), plan.Workers
 		if isServer(h) {
 			own.Lane = plan.ControlPlane

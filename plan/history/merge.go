@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Merge joins the records of several hosts, by host, into one for each run, newest first. Tasks are in the order in
@@ -53,6 +54,7 @@ func join(parts []Run) Run {
 		run.Changed += p.Changed
 		run.Hosts = append(run.Hosts, p.Hosts...)
 		run.Tasks = append(run.Tasks, p.Tasks...)
+		run.Effective = run.Effective || p.Effective
 		run.Shortened = run.Shortened || p.Shortened
 	}
 	slices.SortStableFunc(run.Tasks, func(a, b Task) int { return cmp.Compare(a.Begin, b.Begin) })
@@ -62,14 +64,14 @@ func join(parts []Run) Run {
 // usual returns a record with the operator, the command and the time that most of them have.
 func usual(parts []Run) Run {
 	type header struct {
-		operator, command, goal string
-		begun                   int64
+		operator, command, goal, undoes string
+		begun                           int64
 	}
 	votes := make(map[header]int)
 	var best Run
 	most := 0
 	for _, p := range parts {
-		h := header{p.Operator, p.Command, p.Goal, p.Begun.UnixNano()}
+		h := header{p.Operator, p.Command, p.Goal, strings.Join(p.Undoes, " "), p.Begun.UnixNano()}
 		if votes[h]++; votes[h] > most {
 			best, most = p, votes[h]
 		}

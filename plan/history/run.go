@@ -26,6 +26,8 @@ type Run struct {
 	// Changed is how many steps have changed something, or have begun to, and Hosts are where, sorted.
 	Changed int      `json:"changed"`
 	Hosts   []string `json:"hosts,omitempty"`
+	// Effective is set at the end of a run that has changed any host, also one whose record is missing.
+	Effective bool `json:"effective,omitempty"`
 	// Tasks are those of hosts on which a step changed something or failed, and of control planes.
 	Tasks []Task `json:"tasks"`
 	// Shortened is set if tasks are missing because of a limit of size.

@@ -69,6 +69,18 @@ func (p Plan) Compare(now Plan) []Change {
 	return c.all
 }
 
+// Rest returns the plan without the steps that are done now, for a run that continues its first part.
+func (p Plan) Rest(now Plan) Plan {
+	then, pending := byKey(p.Steps), byKey(now.Steps)
+	p.Steps = nil
+	for _, k := range then.keys {
+		if _, left := pending.steps[k]; left {
+			p.Steps = append(p.Steps, then.steps[k])
+		}
+	}
+	return p
+}
+
 func (s Step) compare(now Step) string {
 	switch {
 	case s.State != now.State:

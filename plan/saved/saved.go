@@ -5,7 +5,6 @@
 package saved
 
 import (
-	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -53,55 +52,39 @@ type Step struct {
 	State      step.State `json:"state"`
 	Restarts   bool       `json:"restarts,omitempty"`
 	Difference string     `json:"difference,omitempty"` // without secrets
-	// Wanted is a checksum of the step, and Present of what it would overwrite.
+	// Wanted is a checksum of the step, and Present of what it would overwrite. Neither depends on a secret.
 	Wanted  string `json:"wanted"`
 	Present string `json:"present"`
 }
 
-// New describes the report of a check. machines has the content of /etc/machine-id by host. It is the key of all
-// checksums and is not in the file, so that these cannot be used to guess a password.
+// New describes the report of a check. machines has the content of /etc/machine-id by host.
 func New(origin Origin, machines map[string]string, r plan.Report) (Plan, error) {
 	p := Plan{Schema: Schema, Origin: origin, Machines: make(map[string]string), Steps: []Step{}}
 	for name, id := range machines {
-		p.Machines[name] = sum(id, []byte("machine"))
+		p.Machines[name] = sum([]byte(id))
 	}
 	for _, t := range r.Tasks {
-		key := machines[t.Task.Host]
 		for _, e := range t.Pending {
 			if e.Index < 0 || e.Index >= len(t.Task.Steps) {
 				return p, fmt.Errorf("%s: the host reports a step that the task does not have", t.Task.ID())
 			}
 			s := t.Task.Steps[e.Index]
-			wanted, err := json.Marshal(step.List{timeless(s)})
+			wanted, err := json.Marshal(step.List{step.Reviewed(s)})
 			if err != nil {
 				return p, err
 			}
 			p.Steps = append(p.Steps, Step{
 				Host: t.Task.Host, Task: t.Task.ID(), Text: s.String(), State: e.State, Restarts: e.Restarts, Difference: e.Difference,
-				Wanted: sum(key, wanted), Present: sum(key, []byte(e.Present)),
+				Wanted: sum(wanted), Present: sum([]byte(e.Present)),
 			})
 		}
 	}
 	return p, nil
 }
 
-// timeless returns a step without the names of keys for Secrets: a new one is named by the time of the plan.
-func timeless(s step.Step) step.Step {
-	switch s := s.(type) {
-	case step.EncryptionKeys:
-		s.Keys, s.New = make([]string, len(s.Keys)), ""
-		return s
-	case step.RetireKeys:
-		s.Keys = make([]string, len(s.Keys))
-		return s
-	}
-	return s
-}
-
-func sum(key string, text []byte) string {
-	mac := hmac.New(sha256.New, []byte(key))
-	mac.Write(text)
-	return hex.EncodeToString(mac.Sum(nil)[:16])
+func sum(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
 }
 
 // ErrNoPlan reports that a file is not a saved plan.

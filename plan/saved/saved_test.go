@@ -26,7 +26,7 @@ type world struct {
 func newWorld() *world {
 	return &world{
 		saved.Origin{Cluster: "demo", Version: "1", Bundle: "a", Inventory: "00"},
-		map[string]string{"w-1": "id1", "w-2": "id2", "w-3": "id3"}, "password: hunter", map[string]string{"w-1": "x", "w-2": "x"},
+		map[string]string{"w-1": "id1", "w-2": "id2", "w-3": "id3"}, "size: 1\npassword: hunter", map[string]string{"w-1": "x", "w-2": "x"},
 	}
 }
 
@@ -66,7 +66,7 @@ func TestCompare(t *testing.T) {
 		"{it is another machine now [w-1]}":                                     func(w *world) { w.machines["w-1"] = "new" },
 		"{it cannot be reached now [w-1]}":                                      func(w *world) { delete(w.machines, "w-1"); delete(w.present, "w-1") },
 		"{the plan leaves it out, and it has steps to do [w-4]}":                func(w *world) { w.machines["w-4"], w.present["w-4"] = "id4", "x" },
-		"{file /a: it would have another result now [w-1 w-2]}":                 func(w *world) { w.data = "password: other" },
+		"{file /a: it would have another result now [w-1 w-2]}":                 func(w *world) { w.data = "size: 2\npassword: hunter" },
 		"{file /a: what it overwrites has changed [w-2]}":                       func(w *world) { w.present["w-2"] = "y" },
 		"{file /a: it is done already, or not planned any more [w-2]}":          func(w *world) { delete(w.present, "w-2") },
 		"{file /a: it has to be done now, and is not in the plan [w-3]}":        func(w *world) { w.present["w-3"] = "x" },
@@ -76,6 +76,11 @@ func TestCompare(t *testing.T) {
 		if got := fmt.Sprint(then.Compare(w.plan(t))); got != "["+want+"]" {
 			t.Errorf("got  %s\nwant [%s]", got, want)
 		}
+	}
+	later := newWorld()
+	later.present = map[string]string{"w-2": "x", "w-3": "x"}
+	if now := later.plan(t); fmt.Sprint(then.Rest(now).Compare(now)) != "[{file /a: it has to be done now, and is not in the plan [w-3]}]" {
+		t.Errorf("the rest: %v", then.Rest(now).Compare(now))
 	}
 	then.Steps[0].Difference = "+harmless"
 	if len(then.Compare(newWorld().plan(t))) != 1 {

@@ -80,6 +80,12 @@ func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
 		return []change{{Target: Target{TargetUnit, strings.Join(s.names(), " and ")}, back: s}}, nil
 	case Object:
 		return s.changes(ctx, h)
+	case Manifest:
+		o, err := s.object(ctx, h)
+		if err != nil {
+			return nil, err
+		}
+		return o.changes(ctx, h)
 	case Taints:
 		return s.changes(ctx, h)
 	case Revert:

@@ -6,19 +6,24 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/templates"
 )
 
 // maxDifference is the length in bytes at which a difference is cut.
 const maxDifference = 16 << 10
 
-// Inspect returns Event.Present and Event.Difference of a step that is not done. It changes nothing.
+// Inspect returns Event.Present and Event.Difference of a step that is not done. It changes nothing. Neither depends
+// on a secret.
 func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference string) {
 	var state, text strings.Builder
 	for _, t := range s.Touches() {
@@ -28,14 +33,17 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	}
 	all, _ := changes(ctx, h, s) // a step without them is shown by its text alone
 	for _, c := range all {
-		if c.forth == nil {
-			continue
-		}
-		fmt.Fprintln(&state, c.Target, c.before)
-		if d := c.difference(); d != "" && c.Kind == TargetFile && !strings.HasSuffix(s.String(), c.Name) {
-			text.WriteString("--- " + c.Name + "\n" + d)
-		} else {
-			text.WriteString(d)
+		switch {
+		case c.forth == nil:
+		case c.Kind != TargetFile:
+			_, masked := c.texts(c.before)
+			fmt.Fprintln(&state, c.Target, masked)
+			text.WriteString(c.difference())
+		case strings.HasSuffix(s.String(), c.Name):
+			text.WriteString(c.difference())
+		case c.before+c.after != "": // one of several files
+			fmt.Fprintln(&state, c.Name, pathState(h, c.Name))
+			text.WriteString(c.heading() + c.difference())
 		}
 	}
 	if difference = text.String(); len(difference) > maxDifference {
@@ -44,21 +52,80 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	return checksum("%s", state.String()), difference
 }
 
-// pathState describes the type, the mode and the content of a path.
+// pathState describes the type, the mode and the content of a path. A file that not all users can read has its time
+// instead of a checksum, with which a password could be guessed.
 func pathState(h *host.Host, name string) string {
 	info, err := os.Lstat(h.Path(name))
 	if err != nil {
 		return "none"
 	}
 	content, _ := os.Readlink(h.Path(name))
-	if info.Mode().IsRegular() {
+	if regular := info.Mode().IsRegular(); regular && isPublic(info.Mode()) {
 		content, _ = h.Sum(name)
+	} else if regular {
+		content = info.ModTime().UTC().String()
 	}
 	return info.Mode().String() + " " + content
 }
 
+func isPublic(mode fs.FileMode) bool { return mode&0o004 != 0 }
+
+// Reviewed returns what of a step a person can review, as a step that must not be executed. It lacks secrets, and the
+// names of keys for Secrets: a new one is named by the time of the plan.
+func Reviewed(s Step) Step {
+	switch s := s.(type) {
+	case File:
+		if !isPublic(s.Mode) {
+			_, s.Data = change{Target: Target{TargetFile, s.Path}}.texts(s.Data)
+		}
+		return s
+	case Object:
+		if path.Base(s.Path) == "secrets" {
+			s.YAML = ""
+		}
+		return s
+	case Manifest:
+		if s.Kind == "Secret" {
+			s.YAML = ""
+		}
+		return s
+	case Registries:
+		s.Hosts = slices.Clone(s.Hosts)
+		for i := range s.Hosts {
+			c := &s.Hosts[i].Config
+			c.Server.Password, c.Mirrors = "", slices.Clone(c.Mirrors)
+			for k := range c.Mirrors {
+				c.Mirrors[k].Password = ""
+			}
+		}
+		return s
+	case EncryptionKeys:
+		s.Keys, s.New = make([]string, len(s.Keys)), ""
+		return s
+	case RetireKeys:
+		s.Keys = make([]string, len(s.Keys))
+		return s
+	}
+	return s
+}
+
+// heading returns a line that names the file of a change.
+func (c change) heading() string {
+	if _, creates := c.back.(Absent); creates {
+		return "creates " + c.Name + "\n"
+	}
+	if _, deletes := c.forth.(Absent); deletes {
+		return "deletes " + c.Name + "\n"
+	}
+	return "changes " + c.Name + "\n"
+}
+
 // texts returns the content before or after a change for people, with and without secrets.
 func (c change) texts(content string) (text, masked string) {
+	// This file has whole manifests in one line of JSON, in which package mask does not find their Secrets.
+	if c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
+		return content, mask.Masked + "\n"
+	}
 	if _, is := c.back.(Object); !is {
 		return content, mask.Text(content)
 	}
@@ -79,6 +146,9 @@ func (c change) difference() string {
 	}
 	if c.before == c.after || c.after == "" || c.before == "" && !existed {
 		return text
+	}
+	if c.Name == templates.InventoryFilesPath {
+		return text + "(files that the inventory refers to differ)\n"
 	}
 	_, before := c.texts(c.before)
 	_, after := c.texts(c.after)

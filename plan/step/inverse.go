@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,7 +27,8 @@ const (
 	ReasonKeys     Reason = "keys"     // former keys and passwords are not kept
 	ReasonPrograms Reason = "programs" // a newer one may have converted its data
 	ReasonAddons   Reason = "add-ons"
-	ReasonData     Reason = "data" // it has created an object whose deletion deletes pods or data
+	ReasonData     Reason = "data"    // it has created an object whose deletion deletes pods or data
+	ReasonVersion  Reason = "version" // it changes which version of Kubernetes a program emulates
 	ReasonOther    Reason = "other"
 )
 
@@ -80,6 +82,8 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 		return "", true
 	case Authority, SigningKey, SharedKey, Trust, Certificate, Identity, ServingFrom, TLSSecret, EncryptionKeys, RetireKeys:
 		return ReasonKeys, true
+	case Manifest: // of a pod network, which may have converted its data
+		return ReasonOther, true
 	case AddonObjects, AddonPruned, AddonsOff, AddonClaim, Retired:
 		return ReasonAddons, true
 	case Undo, MemberAbsent, MemberAlone, NodeAbsent:
@@ -111,10 +115,21 @@ var membershipFiles = []string{templates.ConfigDir + "/cluster", templates.EtcdI
 // keptObjects are collections whose objects are not deleted, because pods or data are deleted with them.
 var keptObjects = []string{"namespaces", "customresourcedefinitions", "persistentvolumeclaims", "persistentvolumes", "nodes", "deployments", "daemonsets", "statefulsets"}
 
+// emulation matches the argument of templates.Emulation.
+var emulation = regexp.MustCompile(`--emulated-version=[0-9.]+`)
+
 // obstacle returns why a change cannot be undone, or "".
 func (c change) obstacle() Reason {
 	if c.Kind == TargetFile && slices.Contains(membershipFiles, c.Name) {
 		return ReasonMembers
+	}
+	if c.Kind == TargetFile && strings.HasPrefix(c.Name, unitDir) {
+		if _, created := c.back.(Absent); created { // a service is removed by steps of its own, such as ShimUnneeded
+			return ReasonOther
+		}
+		if emulation.FindString(c.before) != emulation.FindString(c.after) {
+			return ReasonVersion
+		}
 	}
 	if o, is := c.forth.(Object); is {
 		_, created := c.back.(NoObject)

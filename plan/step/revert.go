@@ -13,7 +13,7 @@ import (
 )
 
 // Revert restores a target to its state before some runs. That state is on the host, and never leaves it; see
-// Inverse. A unit is restarted if its inputs were restored, and stopped if the runs have created its file.
+// Inverse. A unit is restarted if its inputs were restored.
 type Revert struct {
 	Runs   []string // oldest first
 	Target Target
@@ -55,11 +55,10 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 	}
 	switch s := inverse.Back[0].(type) {
 	case Unit:
-		file, found, err := ReadInverse(h, Target{TargetFile, unitDir + s.Name}, r.Runs...)
-		if found && file.Back[0] == Step(Absent{Path: unitDir + s.Name}) || !isThere(h, unitDir+s.Name) {
-			return Stopped{Unit: s.Name}, err
+		if !isThere(h, unitDir+s.Name) { // a run was cut before it created the file
+			return Absent{Path: unitDir + s.Name}, nil
 		}
-		return s.withoutMissing(h), err
+		return s.withoutMissing(h), nil
 	case Together:
 		for i, u := range s.Units {
 			s.Units[i] = u.withoutMissing(h)
@@ -135,18 +134,14 @@ func (r Revert) Do(ctx context.Context, h *host.Host) error {
 	return s.Do(ctx, h)
 }
 
-// Restarts reports whether a running service would be restarted or stopped.
+// Restarts reports whether a running service would be restarted.
 func (r Revert) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool, error) {
 	if r.Target.Kind != TargetUnit {
 		return false, nil
 	}
 	s, err := r.Step(h)
-	switch s := s.(type) {
-	case Restarter:
-		return s.Restarts(ctx, h, planned)
-	case Stopped:
-		state, err := h.Units.State(ctx, s.Unit)
-		return state.Active, err
+	if unit, is := s.(Restarter); is {
+		return unit.Restarts(ctx, h, planned)
 	}
 	return false, err
 }

@@ -4,11 +4,14 @@ package step_test
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/secret"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/templates"
 )
 
 func revertSamples() []sample {
@@ -79,6 +82,32 @@ func TestInspectMasksObjects(t *testing.T) {
 		o.YAML = strings.ReplaceAll(c.document, "VALUE", "new")
 		if _, got := step.Inspect(t.Context(), w.Host, o); !strings.Contains(got, c.want) || strings.Contains(got, "hunter") {
 			t.Errorf("%s: got\n%s", collection, got)
+		}
+	}
+}
+
+func TestSecretsOfManifestsAreNotShownOrHashed(t *testing.T) {
+	w := steptest.New(t)
+	with := func(value string) step.List {
+		document := "kind: Secret\\ndata: {keys: " + value + "}"
+		return step.List{
+			step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: `{"cni.yaml": "` + document + `"}`},
+			step.Manifest{Kind: "Secret", YAML: document},
+			step.Registries{Hosts: []step.RegistryHosts{{Name: "a.example", Config: templates.RegistryHosts{
+				Mirrors: []templates.RegistryHost{{URL: "https://b.example", User: "u", Password: secret.Text(value)}},
+			}}}},
+		}
+	}
+	one, two := with("hunter1"), with("hunter2")
+	if err := one[0].Do(t.Context(), w.Host); err != nil {
+		t.Fatal(err)
+	}
+	for i := range one {
+		if _, got := step.Inspect(t.Context(), w.Host, two[i]); strings.Contains(got, "hunter") || i == 2 && !strings.HasPrefix(got, "creates /etc/") {
+			t.Errorf("%s: %s", two[i], got)
+		}
+		if !reflect.DeepEqual(step.Reviewed(one[i]), step.Reviewed(two[i])) || reflect.DeepEqual(one[i], two[i]) {
+			t.Errorf("%s: %+v", one[i], step.Reviewed(one[i]))
 		}
 	}
 }
