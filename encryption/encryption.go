@@ -75,6 +75,8 @@ type (
 	}
 	provider struct {
 		Secretbox *secretbox `json:"secretbox,omitempty"`
+		AESCBC    *secretbox `json:"aescbc,omitempty"`
+		AESGCM    *secretbox `json:"aesgcm,omitempty"`
 		Identity  *struct{}  `json:"identity,omitempty"`
 	}
 	secretbox struct {
@@ -90,11 +92,7 @@ type (
 func Render(keys []Key) ([]byte, error) {
 	r := resource{Resources: []string{"secrets"}}
 	for _, k := range keys {
-		p := provider{Secretbox: &secretbox{[]key{{k.Name, k.Secret}}}}
-		if k.Name == None {
-			p = provider{Identity: &struct{}{}}
-		}
-		r.Providers = append(r.Providers, p)
+		r.Providers = append(r.Providers, providerOf(k))
 	}
 	out, err := json.MarshalIndent(configuration{"apiserver.config.k8s.io/v1", "EncryptionConfiguration", []resource{r}}, "", "  ")
 	return append(out, '\n'), err
@@ -114,14 +112,11 @@ func Parse(data []byte) ([]Key, error) {
 	}
 	var keys []Key
 	for _, p := range c.Resources[0].Providers {
-		switch {
-		case p.Identity != nil && p.Secretbox == nil:
-			keys = append(keys, Key{Name: None})
-		case p.Secretbox != nil && len(p.Secretbox.Keys) == 1 && len(p.Secretbox.Keys[0].Secret) == 32:
-			keys = append(keys, Key(p.Secretbox.Keys[0]))
-		default:
+		own := p.keys()
+		if len(own) != 1 {
 			return nil, errors.New("it has a provider that muster has not written")
 		}
+		keys = append(keys, own[0])
 	}
 	return keys, nil
 }

@@ -29,7 +29,7 @@ func TestErrorsHaveNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, broken := range []string{
-		"", "{}", string(file[:len(file)/2]), strings.Replace(string(file), "secretbox", "aesgcm", 1),
+		"", "{}", string(file[:len(file)/2]), strings.Replace(string(file), "secretbox", "kms", 1),
 		strings.Replace(string(file), "eHh4", "", 1), strings.Replace(string(file), `"secret": "`, `"secret": "?`, 1),
 	} {
 		if _, err := encryption.Parse([]byte(broken)); err == nil || strings.Contains(err.Error(), "eHh4") {

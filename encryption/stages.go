@@ -64,7 +64,7 @@ func Newest(files [][]string) string {
 	newest := ""
 	for _, f := range files {
 		for _, name := range f {
-			if name != None {
+			if name != None && !isImported(name) {
 				newest = max(newest, name)
 			}
 		}
@@ -93,10 +93,17 @@ func older(files [][]string, newest string) []string {
 	return old
 }
 
-// newestFirst compares names of keys; None is the oldest.
+// newestFirst compares names of keys; None is the oldest, and then imported ones.
 func newestFirst(a, b string) int {
-	if a == None || b == None {
-		return cmp.Compare(a, b) // digits are less than letters
+	return cmp.Or(cmp.Compare(age(a), age(b)), cmp.Compare(b, a))
+}
+
+func age(name string) int {
+	switch {
+	case name == None:
+		return 2
+	case isImported(name):
+		return 1
 	}
-	return cmp.Compare(b, a)
+	return 0
 }

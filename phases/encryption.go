@@ -38,7 +38,11 @@ func (c Cluster) Encryption() (Encryption, error) {
 	e := Encryption{New: encryption.NewName("", c.Time)}
 	e.Only = []string{e.New}
 	if slices.ContainsFunc(slices.Collect(maps.Values(c.Facts)), hasRun) {
-		e.Stages = encryption.To([]string{encryption.None}, e.New)
+		current := []string{encryption.None}
+		if len(files) > 0 && files[0] != nil { // imported from kubeadm
+			current = files[0]
+		}
+		e.Stages = encryption.To(current, e.New)
 	}
 	return e, nil
 }

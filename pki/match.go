@@ -167,3 +167,12 @@ func days(d time.Duration) string {
 	}
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
+
+// NamesOf returns the DNS names and the addresses of a certificate.
+func NamesOf(certPEM []byte) ([]string, error) {
+	cert, err := parseCert(certPEM)
+	if err != nil {
+		return nil, err
+	}
+	return append(cert.DNSNames, addrStrings(cert.IPAddresses)...), nil
+}

@@ -51,13 +51,18 @@ func EncodePublicKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pubBlock, Bytes: der}), nil
 }
 
-// ParseKey reads what EncodeKey wrote.
+// ParseKey reads what EncodeKey wrote, and the older formats in which kubeadm writes keys
+// (k8s.io/client-go/util/keyutil, MarshalPrivateKeyToPEM).
 func ParseKey(keyPEM []byte) (crypto.Signer, error) {
+	var parsed any
 	der, err := block(keyPEM, keyBlock)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		parsed, err = x509.ParsePKCS8PrivateKey(der)
+	} else if der, other := block(keyPEM, "RSA "+keyBlock); other == nil {
+		parsed, err = x509.ParsePKCS1PrivateKey(der)
+	} else if der, other := block(keyPEM, "EC "+keyBlock); other == nil {
+		parsed, err = x509.ParseECPrivateKey(der)
 	}
-	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
 		return nil, fmt.Errorf("parse private key: %w", err)
 	}
