@@ -27,6 +27,8 @@ type Call struct {
 type Credentials struct {
 	Server        string // https://host:port
 	CA, Cert, Key string // paths
+	// Kubeconfig is the path of a file that contains the certificate and its key, instead of Cert and Key.
+	Kubeconfig string `json:",omitempty"`
 }
 
 // StatusError is a response of the API server with a status other than 2xx.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/host"
 )
@@ -112,7 +115,7 @@ func message(body []byte) string {
 }
 
 func (a *API) client(as host.Credentials) (*http.Client, error) {
-	cert, err := os.ReadFile(a.Path(as.Cert))
+	cert, err := a.pem(as, as.Cert, "client-certificate-data")
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +141,7 @@ func (a *API) client(as host.Credentials) (*http.Client, error) {
 }
 
 func (a *API) transport(as host.Credentials, cert, ca []byte) (*http.Transport, error) {
-	key, err := os.ReadFile(a.Path(as.Key))
+	key, err := a.pem(as, as.Key, "client-key-data")
 	if err != nil {
 		return nil, err
 	}
@@ -155,4 +158,23 @@ func (a *API) transport(as host.Credentials, cert, ca []byte) (*http.Transport, 
 		ForceAttemptHTTP2: true,
 		IdleConnTimeout:   time.Minute,
 	}, nil
+}
+
+// pem returns the content of a file or, if the credentials are in a kubeconfig, a field of its user.
+func (a *API) pem(as host.Credentials, file, field string) ([]byte, error) {
+	if as.Kubeconfig == "" {
+		return os.ReadFile(a.Path(file))
+	}
+	text, err := os.ReadFile(a.Path(as.Kubeconfig))
+	if err != nil {
+		return nil, err
+	}
+	var config struct {
+		Users []struct{ User map[string]string }
+	}
+	// The error of the parser could quote the key.
+	if yaml.Unmarshal(text, &config) != nil || len(config.Users) != 1 || config.Users[0].User[field] == "" {
+		return nil, fmt.Errorf("%s does not have one user with %s", as.Kubeconfig, field)
+	}
+	return base64.StdEncoding.DecodeString(config.Users[0].User[field])
 }

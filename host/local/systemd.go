@@ -127,6 +127,11 @@ func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name strin
 		return fmt.Errorf("query systemd for %s: %w", name, err)
 	}
 	stale, _ := props["NeedDaemonReload"].(bool)
+	// NeedDaemonReload compares only the file that was loaded, not one that hides the unit of a package now.
+	if loaded, _ := props["FragmentPath"].(string); loaded != "" && path.Dir(loaded) != path.Dir(bootDir) {
+		_, err := os.Lstat(path.Join(path.Dir(bootDir), name))
+		stale = stale || err == nil
+	}
 	triggers, _ := props["Triggers"].([]string)
 	for _, started := range triggers {
 		need, err := conn.GetUnitPropertyContext(ctx, started, "NeedDaemonReload")
