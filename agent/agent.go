@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/muster-project/muster/host"
@@ -42,6 +43,8 @@ type Agent struct {
 	removed remover // of the current step of a reset
 	try     try
 	records records.Recorder
+	// handovers is locked for reading by each step.Handover that runs.
+	handovers sync.RWMutex
 }
 
 var _ protocol.Handler = (*Agent)(nil)
@@ -269,6 +272,10 @@ func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 
 // do executes the step, and sends what it waits for if the step reports that.
 func (e applier) do(ctx context.Context, s step.Step) error {
+	if _, is := s.(step.Handover); is {
+		e.agent.handovers.RLock()
+		defer e.agent.handovers.RUnlock()
+	}
 	r, ok := s.(step.Reporter)
 	if !ok {
 		return s.Do(ctx, e.host())

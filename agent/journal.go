@@ -256,6 +256,10 @@ func (j *Journal) realPaths(touches []step.Touch) ([]step.Touch, error) {
 func (j *Journal) changesSince(ctx context.Context, h *host.Host, t step.Touch) (*Before, error) {
 	before, known := j.known[keyOf(t)]
 	switch {
+	case j.belowInherited(t):
+		return nil, nil
+	case !known && t.Inherited:
+		return j.inherit(t)
 	case !known:
 		return j.capture(ctx, h, t)
 	case t.Whole && !before.Whole && !before.Existed:
@@ -398,8 +402,7 @@ func (j *Journal) capturePath(ctx context.Context, b *Before) error {
 	if err != nil {
 		return err
 	}
-	st := info.Sys().(*syscall.Stat_t)
-	b.Existed, b.Mode, b.UID, b.GID = true, info.Mode(), int(st.Uid), int(st.Gid)
+	b.setAttributes(info)
 	switch {
 	case info.Mode()&fs.ModeSymlink != 0:
 		b.Target, err = os.Readlink(j.host.Path(b.Name))
@@ -411,6 +414,12 @@ func (j *Journal) capturePath(ctx context.Context, b *Before) error {
 		return nil
 	}
 	return j.save(b)
+}
+
+// setAttributes records that the file exists, with its mode and owner.
+func (b *Before) setAttributes(info fs.FileInfo) {
+	st := info.Sys().(*syscall.Stat_t)
+	b.Existed, b.Mode, b.UID, b.GID = true, info.Mode(), int(st.Uid), int(st.Gid)
 }
 
 // save gives the old file a second name, a hard link: steps replace files by rename,

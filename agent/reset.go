@@ -55,6 +55,10 @@ func (a *Agent) undoPart(ctx context.Context, s step.Undo, entries []Entry) erro
 	case step.StartFormerUnits:
 		return errors.Join(a.forgetUnits(ctx), a.startUnits(ctx, entries))
 	case step.Compare:
+		if adopted(entries) {
+			a.notef("%s", afterAdoption)
+			return nil
+		}
 		return a.compare(ctx)
 	case step.RemoveMuster:
 		return a.removeSelf(ctx, s.OwnDirs())
@@ -68,7 +72,7 @@ func (a *Agent) undoPart(ctx context.Context, s step.Undo, entries []Entry) erro
 	case step.CleanUp:
 		return a.cleanUp(ctx, s)
 	case step.Unmount:
-		return a.unmount(ctx, s.Below)
+		return a.unmount(ctx, s.Below, adopted(entries))
 	case step.RemoveNetwork:
 		return a.removeNetwork(ctx, s)
 	}

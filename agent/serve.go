@@ -38,6 +38,8 @@ func (a *Agent) serve(ctx context.Context, s *protocol.Session, timeout time.Dur
 	case <-served:
 	}
 	left := a.leave()
+	a.handovers.Lock()
+	a.handovers.Unlock() //nolint:staticcheck // it only waits for those that run
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {

@@ -13,8 +13,8 @@ import (
 )
 
 // unmount detaches what pods and containers left mounted below roots. It keeps everything
-// that was mounted before the install.
-func (a *Agent) unmount(ctx context.Context, roots []string) error {
+// that was mounted before the install, unless the pods of that time were inherited.
+func (a *Agent) unmount(ctx context.Context, roots []string, inherited bool) error {
 	before, err := readSnapshot(a.Host)
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func (a *Agent) unmount(ctx context.Context, roots []string) error {
 	}
 	var errs []error
 	for _, m := range slices.Backward(mounts) {
-		if slices.Contains(before, mountLine(m)) {
+		if !inherited && slices.Contains(before, mountLine(m)) {
 			continue
 		}
 		if slices.ContainsFunc(roots, func(root string) bool { return below(a.Host, m, root) }) {

@@ -125,6 +125,9 @@ func (c FlannelNetConf) Render() ([]byte, error) {
 	return indentJSON(conf)
 }
 
+// CNILeasesDir has a directory for each CNI network, with a file for each address in use.
+const CNILeasesDir = "/run/muster-cni"
+
 // CNIConflist is the list of CNI plugins that the runtime runs for each pod: a bridge,
 // addresses from the host's subnet, and host ports.
 type CNIConflist struct {
@@ -192,7 +195,7 @@ func (c CNIConflist) Render() ([]byte, error) {
 		IPAM: &ipam{
 			Type: "host-local", Ranges: ranges,
 			// Below /run, as a reboot ends all pods and must release their addresses.
-			DataDir: "/run/muster-cni",
+			DataDir: CNILeasesDir,
 		},
 	}}
 	if c.Underlay {

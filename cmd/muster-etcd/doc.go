@@ -13,12 +13,13 @@
 //	muster-etcd defrag [--force]     give free space back, one member at a time
 //	muster-etcd rejoin               let a member that was removed join again
 //	muster-etcd recover              make the local member, which does not run, a cluster of its own
+//	muster-etcd snapshot FILE        write a snapshot of the local member, and test that it can be restored
 //	muster-etcd restore FILE         make the local member, which does not run, a new cluster with the data of a snapshot (- is standard input)
 //	muster-etcd version              print the version of etcd in this program
 //	muster-etcd complete-upgrade     wait until all members have their data in that version; it cancels a downgrade
 //	muster-etcd prepare-downgrade V  let the members convert their data for the minor version before
 //
-// All take --config and --initial; all but serve take -o json, whose types are in
+// All take --config and --initial; all but serve and snapshot take -o json, whose types are in
 // package etcd.
 //
 // On control planes it makes the backups of the cluster, configured by backup.yaml

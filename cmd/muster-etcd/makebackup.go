@@ -148,3 +148,21 @@ func verify(ctx context.Context, file string) (member.Summary, error) {
 	}
 	return summary, nil
 }
+
+// snapshot writes the database of the local member to a file, which exists only once it was tested.
+func snapshot(ctx context.Context, conf etcd.Config, file string) error {
+	untested := file + ".part"
+	defer os.Remove(untested)
+	taken, err := member.Snapshot(ctx, conf.ListenClientURLs[:1], conf.Health, untested, func(size int64) error { return fits(filepath.Dir(file), size) })
+	if err != nil {
+		return err
+	}
+	summary, err := verify(ctx, untested)
+	if err == nil {
+		err = taken.Compare(summary)
+	}
+	if err != nil {
+		return fmt.Errorf("test the snapshot: %w", err)
+	}
+	return atomicfile.Rename(untested, file)
+}

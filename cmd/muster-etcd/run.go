@@ -103,6 +103,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 		c.asks("complete-upgrade", "Wait until all members have their data in this program's version, and cancel a downgrade", versionTimeout, c.completeUpgrade),
 		c.asks("prepare-downgrade MINOR", "Let the members convert their data for the minor version of etcd before", versionTimeout, c.prepareDowngrade),
 		c.reports(&cobra.Command{Use: "version", Short: "Print the version of etcd in this program", Args: arguments("version", ""), RunE: c.version}),
+		c.does("snapshot FILE", "Write a snapshot of the local member to a file, and test that it can be restored", snapshot),
 		c.asks("restore FILE", "Make the local member, which must not run, a new cluster with the data of a snapshot", copyTimeout, c.restore),
 	)
 	root.AddCommand(c.backups()...)

@@ -90,6 +90,18 @@ var kinds = map[string]reflect.Type{
 	"no-member":        reflect.TypeFor[NoMember](),
 	"restored":         reflect.TypeFor[RestoredMember](),
 
+	"daemonset-released": reflect.TypeFor[DaemonSetReleased](),
+	"etcd-snapshot":      reflect.TypeFor[EtcdSnapshot](),
+	"files-kept":         reflect.TypeFor[FilesKept](),
+	"flannel-host-ports": reflect.TypeFor[NoFlannelHostPorts](),
+	"flannel-pods":       reflect.TypeFor[FlannelPods](),
+	"imported-keys":      reflect.TypeFor[ImportedKeys](),
+	"inherit":            reflect.TypeFor[Inherit](),
+	"masked":             reflect.TypeFor[Masked](),
+	"no-daemonset-pod":   reflect.TypeFor[NoDaemonSetPod](),
+	"released-label":     reflect.TypeFor[ReleasedLabel](),
+	"takeover":           reflect.TypeFor[Takeover](),
+
 	"reset-command":      reflect.TypeFor[CleanUp](),
 	"reset-compare":      reflect.TypeFor[Compare](),
 	"reset-former-units": reflect.TypeFor[StartFormerUnits](),

@@ -57,6 +57,13 @@ type Keeper interface {
 	Keeps(ctx context.Context, h *host.Host) (bool, error)
 }
 
+// Handover is a step that ends a service and starts its successor. Its Do has a deadline of its own and
+// does not end with its context, and the agent completes it after it has lost the operator.
+type Handover interface {
+	Step
+	handsOver()
+}
+
 // Fetcher is a step that fetches content of the bundle.
 type Fetcher interface {
 	Step
@@ -91,6 +98,9 @@ type Touch struct {
 	// Follow is set if Name may be a link, and the Touch is about its target. Whole implies
 	// it.
 	Follow bool `json:",omitempty"`
+	// Inherited is set if the former state belongs to the cluster too, which another installer has
+	// created: a reset empties the directory, removes the file, or leaves the unit stopped.
+	Inherited bool `json:",omitempty"`
 }
 
 func paths(names ...string) []Touch {
