@@ -70,6 +70,10 @@ type Facts struct {
 	// Disabled reports whether etcd or an API server is installed here, and neither runs or starts
 	// at boot: they were stopped for good.
 	Disabled bool `json:",omitempty"`
+	// Adopting reports whether `muster adopt` has begun here and not ended.
+	Adopting bool `json:",omitempty"`
+	// Kubeadm is set on a node of kubeadm until it is adopted.
+	Kubeadm *Kubeadm `json:",omitempty"`
 	// Restoring reports whether a restore of a backup was interrupted, which has changed keys.
 	Restoring bool `json:",omitempty"`
 	Alone     bool `json:",omitempty"` // its controller manager works without a lease
@@ -150,6 +154,7 @@ func Gather(ctx context.Context, h *host.Host) Facts {
 	g.configuration(ctx)
 	g.cluster(ctx)
 	g.controlPlane(ctx)
+	g.kubeadm(ctx)
 	return f
 }
 

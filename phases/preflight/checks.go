@@ -47,7 +47,7 @@ var checks = []check{
 		"no cluster, or this one", "run `muster reset` with the inventory of that cluster first"},
 	{"unchangeable", Error, changed,
 		"the settings that the host was installed with", "undo the edit. To change a control plane's address, run `muster remove` before the edit and `muster join` after it; other settings need a new cluster"},
-	{"foreign-kubernetes", Error, func(s subject) string { return strings.Join(s.facts.Foreign, ", ") },
+	{"foreign-kubernetes", Error, foreign,
 		"no other Kubernetes or container runtime that runs or starts at boot",
 		"remove it, or stop it with `systemctl disable --now`. This includes Docker: it shares containerd's socket and data with the cluster, and its firewall rules drop the pods' packets"},
 	{"data", Error, leftData,
@@ -191,6 +191,14 @@ func aheadOrBehind(skew time.Duration) string {
 		return fmt.Sprintf("%s behind", -skew.Round(time.Millisecond))
 	}
 	return fmt.Sprintf("%s ahead", skew.Round(time.Millisecond))
+}
+
+func foreign(s subject) string {
+	units := strings.Join(s.facts.Foreign, ", ")
+	if k := s.facts.Kubeadm; k != nil && k.Runs && s.facts.Cluster == "" {
+		return units + " of a running kubeadm cluster, which `muster adopt` can take over with its pods and data"
+	}
+	return units
 }
 
 func otherCluster(s subject) string {
