@@ -21,7 +21,7 @@ import (
 	"github.com/muster-project/muster/plan"
 )
 
-// Goal is what a plan achieves: Converge, Remove, Replace, Maintain, Rolling, Recover, Restore,
+// Goal is what a plan achieves: Converge, Adopt, Remove, Replace, Maintain, Rolling, Recover, Restore,
 // UpgradeEtcd, DowngradeEtcd, RotateCA, RotateKeys, Undo, Reset, Sample, PutAside, Standby, EndStandby or StandDown.
 type Goal interface {
 	// validate returns what is wrong with the goal in any state of the cluster.
@@ -37,7 +37,7 @@ func (c *Cluster) Validate(g Goal) error {
 		return err
 	}
 	switch g.(type) {
-	case Converge, Restore, Standby:
+	case Converge, Adopt, Restore, Standby:
 		return addons.Missing(c.Inventory, c.Artifacts)
 	}
 	return nil
@@ -49,6 +49,11 @@ func (c *Cluster) Validate(g Goal) error {
 func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	if err := c.Validate(g); err != nil {
 		return plan.Plan{}, err
+	}
+	if _, continues := g.(Adopt); !continues {
+		if err := s.adopting(); err != nil {
+			return plan.Plan{}, err
+		}
 	}
 	if _, ends := g.(Reset); !ends {
 		if err := s.keepsNetwork(c.Inventory); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/pool"
@@ -42,6 +43,9 @@ type State struct {
 	// Tried are the connections that TryPorts tried, and Blocked those of them that
 	// nothing gets through.
 	Tried, Blocked []facts.Way
+
+	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see AssessAdoption.
+	Kubeadm *adopt.Objects
 
 	// rotation is what a plan makes of CAs; nil keeps the state that they are in.
 	rotation *phases.Rotation
@@ -219,7 +223,7 @@ func (s State) New(hosts []string) bool {
 // came of them.
 func (c *Cluster) TryPorts(ctx context.Context, s State, hosts ...string) (State, error) {
 	// Where a cluster runs, its own programs listen.
-	busy := func(name string) bool { return s.Facts[name].Cluster != "" }
+	busy := func(name string) bool { return s.Facts[name].Cluster != "" || s.Facts[name].Kubeadm != nil }
 	var err error
 	s.Tried = c.ways(s, hosts)
 	s.Blocked, err = c.Pool.Blocked(ctx, s.Tried, busy)

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/pool"
@@ -242,7 +243,7 @@ func (s *session) explainUnfit(err error) error {
 func known(checks []string) error {
 	var errs []error
 	for _, name := range checks {
-		if !slices.Contains(preflight.Names(), name) && !slices.ContainsFunc(upgrade.Explain(), func(c preflight.Explanation) bool { return c.Name == name }) {
+		if !slices.Contains(preflight.Names(), name) && !slices.ContainsFunc(append(upgrade.Explain(), adopt.Explain()...), func(c preflight.Explanation) bool { return c.Name == name }) {
 			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; `muster check --list` lists them", name))
 		}
 	}

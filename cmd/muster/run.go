@@ -83,7 +83,7 @@ func newRootCommand(s streams) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add("cluster", newInitCommand(s), newJoinCommand(s), newApplyCommand(s), newUndoCommand(s), newRollbackCommand(s), newPhaseCommand(s), newSampleCommand(s), newKubeconfigCommand(s), newSecretsCommand(s), newAddonsCommand(s), newImagesCommand(s), newRemoveCommand(s), newReplaceCommand(s), newMaintenanceCommand(s), newRollingCommand(s), newRestoreCommand(s), newStandbyCommand(s), newResetCommand(s), newSSHSetupCommand(s))
+	add("cluster", newInitCommand(s), newAdoptCommand(s), newJoinCommand(s), newApplyCommand(s), newUndoCommand(s), newRollbackCommand(s), newPhaseCommand(s), newSampleCommand(s), newKubeconfigCommand(s), newSecretsCommand(s), newAddonsCommand(s), newImagesCommand(s), newRemoveCommand(s), newReplaceCommand(s), newMaintenanceCommand(s), newRollingCommand(s), newRestoreCommand(s), newStandbyCommand(s), newResetCommand(s), newSSHSetupCommand(s))
 	add("fleet", newFleetCommand(s), newUICommand(s))
 	add("look", newCheckCommand(s), newPortsCommand(s), newPlanCommand(s), newDriftCommand(s), newHistoryCommand(s), newStatusCommand(s), newDiagnoseCommand(s), newTestCommand(s), newBenchCommand(s), newSupportCommand(s), newExplainCommand(s), newNetnsCommand(s), newCaptureCommand(s), newEtcdCommand(s), newBackupCommand(s), newCertsCommand(s), newVulnerabilitiesCommand(s))
 	add("supply", newInventoryCommand(s), newBundleCommand(s), newLabCommand(s))

@@ -55,7 +55,7 @@ func IsRollingGate(t plan.Task) bool { return strings.HasPrefix(t.Part, rollingG
 // hosts of the one before have succeeded, and pods that have moved are ready.
 func (r Rolling) Plan(c phases.Cluster, hosts []inventory.Host) plan.Plan {
 	var stages []plan.Stage
-	for _, turn := range turns(c, hosts) {
+	for _, turn := range Turns(c, hosts) {
 		s := plan.Stage{Gate: plan.Task{
 			Host: c.ControlPlane().Name, Phase: RollingPhase, Part: rollingGate + turn[0].Name, Steps: step.List{
 				step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout},
@@ -73,8 +73,8 @@ func (r Rolling) Plan(c phases.Cluster, hosts []inventory.Host) plan.Plan {
 // rollingTimeout is how long a host or the cluster may take to serve again.
 const rollingTimeout = 6 * time.Minute
 
-// turns returns the hosts that are changed at the same time, in their order.
-func turns(c phases.Cluster, hosts []inventory.Host) [][]inventory.Host {
+// Turns returns the hosts that are changed at the same time, in their order.
+func Turns(c phases.Cluster, hosts []inventory.Host) [][]inventory.Host {
 	var all [][]inventory.Host
 	var workers []inventory.Host
 	for _, h := range hosts {

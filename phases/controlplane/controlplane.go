@@ -316,3 +316,13 @@ func objects(c phases.Cluster) (step.List, error) {
 	}
 	return steps, nil
 }
+
+// Arguments returns those of the programs of a control plane by their names; of the scheduler, only
+// what the inventory adds.
+func Arguments(c phases.Cluster, h inventory.Host) map[string][]string {
+	return map[string][]string{
+		inventory.APIServer:         apiServerUnit(c, h).Args(),
+		inventory.ControllerManager: controllerManagerUnit(c, h).Args(),
+		inventory.Scheduler:         c.Extra(inventory.Scheduler).Args(),
+	}
+}

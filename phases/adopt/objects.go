@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package adopt
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Objects are what the checks need of the API of a kubeadm cluster.
+type Objects struct {
+	Nodes      []Node
+	Pods       []Pod
+	Services   []Service
+	DaemonSets []step.DaemonSet
+	// ConfigMaps has the data of those of kubeadm, kube-proxy, CoreDNS and flannel, by name.
+	ConfigMaps map[string]map[string]string
+}
+
+// Node is the part of a Node that the checks read.
+type Node struct {
+	Metadata struct {
+		Name        string
+		Annotations map[string]string
+	}
+	Spec struct {
+		Taints   []struct{ Key string }
+		PodCIDRs []netip.Prefix
+	}
+	Status struct {
+		Addresses   []struct{ Type, Address string }
+		Allocatable Resources
+		Conditions  []diagnose.NodeCondition
+		NodeInfo    struct{ KubeletVersion, ContainerRuntimeVersion string }
+	}
+}
+
+// Resources are those that muster reserves for the host.
+type Resources struct{ CPU, Memory resource.Quantity }
+
+// Pod is the part of a Pod that the checks read.
+type Pod struct {
+	Spec struct {
+		NodeName    string
+		HostNetwork bool
+		Containers  []struct {
+			Resources struct{ Requests Resources }
+		}
+	}
+	Status struct{ PodIPs []struct{ IP netip.Addr } }
+}
+
+// Service is the part of a Service that the checks read.
+type Service struct {
+	Metadata metadata
+	Spec     struct {
+		ClusterIP   string
+		ExternalIPs []string
+	}
+}
+
+type metadata struct{ Namespace, Name string }
+
+// Names of ConfigMaps.
+const (
+	kubeadmConfig = "kubeadm-config"
+	proxyConfig   = "kube-proxy"
+	dnsConfig     = "coredns"
+	flannelConfig = "kube-flannel-cfg"
+)
+
+// Read lists the objects. get returns what an API server has at a path.
+func Read(get func(path string) ([]byte, error)) (*Objects, error) {
+	o := &Objects{ConfigMaps: make(map[string]map[string]string)}
+	var sets []struct{ Metadata step.DaemonSet }
+	err := errors.Join(
+		list(get, "/api/v1/nodes", "", &o.Nodes), list(get, "/api/v1/services", "", &o.Services), list(get, "/apis/apps/v1/daemonsets", "", &sets),
+		list(get, "/api/v1/pods", "status.phase!=Succeeded,status.phase!=Failed", &o.Pods),
+	)
+	configs := []metadata{{"kube-system", kubeadmConfig}, {"kube-system", proxyConfig}, {"kube-system", dnsConfig}}
+	for _, set := range sets {
+		o.DaemonSets = append(o.DaemonSets, set.Metadata)
+		if slices.Contains(flannelSets(), set.Metadata) {
+			configs = append(configs, metadata{set.Metadata.Namespace, flannelConfig})
+		}
+	}
+	for _, m := range configs {
+		var found []struct{ Data map[string]string }
+		if err == nil {
+			err = list(get, "/api/v1/namespaces/"+m.Namespace+"/configmaps", "metadata.name="+m.Name, &found)
+		}
+		if len(found) > 0 {
+			o.ConfigMaps[m.Name] = found[0].Data
+		}
+	}
+	return o, err
+}
+
+// list reads a collection in pages.
+func list[T any](get func(path string) ([]byte, error), path, selector string, into *[]T) error {
+	const mostPages = 1000
+	query := url.Values{"limit": {"500"}, "fieldSelector": {selector}}
+	for range mostPages {
+		var page struct {
+			Metadata struct{ Continue string }
+			Items    []T
+		}
+		answer, err := get(path + "?" + query.Encode())
+		if err == nil {
+			err = json.Unmarshal(answer, &page)
+		}
+		if err != nil {
+			return fmt.Errorf("list %s: %w", path, err)
+		}
+		if *into = append(*into, page.Items...); page.Metadata.Continue == "" {
+			return nil
+		}
+		query.Set("continue", page.Metadata.Continue)
+	}
+	return fmt.Errorf("list %s: it has more than %d pages", path, mostPages)
+}
