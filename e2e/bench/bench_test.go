@@ -3,9 +3,6 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
-	"errors"
 	"io"
 	"os"
 	"strings"
@@ -119,26 +116,6 @@ func TestMachineCPU(t *testing.T) {
 	}
 	if _, err := machineCPU(-1); err == nil {
 		t.Error("a process that cannot be was counted")
-	}
-}
-
-func TestArchive(t *testing.T) {
-	var out bytes.Buffer
-	a := archive{tar.NewWriter(&out)}
-	err := errors.Join(a.text("/etc/x/y.conf", []byte("text")), a.link("/usr/bin/kubelet", "kubernetes"), a.Close())
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := tar.NewReader(&out)
-	first, err := r.Next()
-	if err != nil || first.Name != "etc/x/y.conf" || first.Mode != 0o644 {
-		t.Fatalf("%+v, %v", first, err)
-	}
-	if data, err := io.ReadAll(r); err != nil || string(data) != "text" {
-		t.Errorf("%q, %v", data, err)
-	}
-	if second, err := r.Next(); err != nil || second.Name != "usr/bin/kubelet" || second.Linkname != "kubernetes" {
-		t.Errorf("%+v, %v", second, err)
 	}
 }
 

@@ -4,32 +4,14 @@ package main
 
 import (
 	"context"
-	"embed"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/e2e/kubeadm"
 	"github.com/muster-project/muster/lab"
 )
-
-// Units and settings as the packages of Kubernetes and containerd install them
-// and https://kubernetes.io/docs/setup/production-environment/ has them.
-//
-//go:embed files
-var files embed.FS
-
-// ignored are the checks of kubeadm that a lab machine cannot pass: it has one
-// CPU, and its kernel has no configuration to look at.
-var ignored = []string{"NumCPU", "SystemVerification"}
-
-// start has a prepared machine's services up, as after the packages'
-// installation. The kubelet restarts until kubeadm has configured it.
-const start = `set -e
-sysctl -q --load /etc/sysctl.d/k8s.conf
-systemctl daemon-reload
-systemctl -q enable --now containerd kubelet
-ctr version >/dev/null`
 
 // peerRun prepares both machines, then has kubeadm do the same as musterRun:
 // as far as it goes, which is not to a pod network and answering DNS.
@@ -43,7 +25,7 @@ func (b *bench) peerRun(ctx context.Context, l *lab.Lab) (peerRun, error) {
 	if _, err = b.preparePeer(ctx, l, worker, ofWorkers); err != nil {
 		return r, err
 	}
-	checks := " --ignore-preflight-errors=" + strings.Join(ignored, ",")
+	checks := " --ignore-preflight-errors=" + strings.Join(kubeadm.Ignored(), ",")
 	on := func(machine, what, command string) (cost, error) {
 		return b.timed(ctx, l, machine, what, func(ctx context.Context) error {
 			_, err := l.Run(ctx, machine, command)
@@ -69,18 +51,19 @@ func (b *bench) preparePeer(ctx context.Context, l *lab.Lab, machine string, wan
 	defer cancel()
 	var p preparation
 	begin := time.Now()
-	if err := copyTo(ctx, l, machine, b.programs); err != nil {
+	m := kubeadm.Machine{Lab: l, Name: machine, Bundle: b.bundle}
+	if err := m.CopyPrograms(ctx); err != nil {
 		return p, fmt.Errorf("copy programs to %s: %w", machine, err)
 	}
 	p.copyPrograms = time.Since(begin)
-	if _, err := l.Run(ctx, machine, start); err != nil {
+	if err := m.Start(ctx); err != nil {
 		return p, err
 	}
 	for _, a := range b.bundle.Artifacts() {
 		if a.Group != bundle.Peer || a.Kind != bundle.Image || !wanted(a.Name) {
 			continue
 		}
-		if err := b.load(ctx, l, machine, a, &p); err != nil {
+		if err := load(ctx, m, a, &p); err != nil {
 			return p, fmt.Errorf("load %s on %s: %w", a.Ref, machine, err)
 		}
 	}
@@ -89,61 +72,14 @@ func (b *bench) preparePeer(ctx context.Context, l *lab.Lab, machine string, wan
 	return p, nil
 }
 
-// imageFile is where an image is copied to before it is imported.
-const imageFile = "/root/image.tar"
-
-func (b *bench) load(ctx context.Context, l *lab.Lab, machine string, image bundle.Artifact, p *preparation) error {
+func load(ctx context.Context, m kubeadm.Machine, image bundle.Artifact, p *preparation) error {
 	begin := time.Now()
-	err := copyTo(ctx, l, machine, func(a archive) error { return a.fromBundle(b.bundle, image.Files[0], imageFile) })
-	if err != nil {
+	if err := m.CopyImage(ctx, image); err != nil {
 		return err
 	}
 	copied := time.Now()
-	if _, err := l.Run(ctx, machine, "ctr -n k8s.io images import "+imageFile); err != nil {
-		return err
-	}
+	err := m.ImportImage(ctx)
 	p.copyImages += copied.Sub(begin)
 	p.importImages += time.Since(copied)
-	_, err = l.Run(ctx, machine, "rm "+imageFile)
 	return err
-}
-
-// programs are everything on a machine but images, in the places of the
-// distributions' packages.
-func (b *bench) programs(a archive) error {
-	for name, dir := range map[string]string{
-		"containerd": "/usr/local/bin", "containerd-shim-runc-v2": "/usr/local/bin", "ctr": "/usr/local/bin", "runc": "/usr/local/bin",
-		"cni-plugins": "/opt/cni/bin", "kubernetes": "/usr/bin", "peer-kubeadm": "/usr/bin",
-	} {
-		artifact, err := b.bundle.Lookup(name)
-		if err != nil {
-			return err
-		}
-		for _, f := range artifact.Files {
-			if err := a.fromBundle(b.bundle, f, dir+"/"+f.Name); err != nil {
-				return err
-			}
-		}
-	}
-	for _, name := range []string{"kubelet", "kubectl"} {
-		if err := a.link("/usr/bin/"+name, "kubernetes"); err != nil {
-			return err
-		}
-	}
-	for name, path := range map[string]string{
-		"kubelet.service":    "/etc/systemd/system/kubelet.service",
-		"10-kubeadm.conf":    "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
-		"containerd.service": "/etc/systemd/system/containerd.service",
-		"containerd.toml":    "/etc/containerd/config.toml",
-		"sysctl.conf":        "/etc/sysctl.d/k8s.conf",
-	} {
-		data, err := files.ReadFile("files/" + name)
-		if err != nil {
-			return err
-		}
-		if err := a.text(path, data); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -4,13 +4,18 @@ package main
 
 import (
 	"bytes"
+	"embed"
 	"fmt"
 	"strings"
 	"text/template"
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
+	"github.com/muster-project/muster/e2e/kubeadm"
 )
+
+//go:embed files
+var files embed.FS
 
 // section is what files/section.md.tmpl is rendered from.
 type section struct {
@@ -52,7 +57,7 @@ func summary(where document.Place, r results) section {
 		Reach:    text(reach(typical.initReport)),
 		Sent:     megabytes(typical.initReport.BytesSent),
 		JoinSent: megabytes(join.joinReport.BytesSent),
-		Ignored:  strings.Join(ignored, ", "),
+		Ignored:  strings.Join(kubeadm.Ignored(), ", "),
 	}
 }
 
