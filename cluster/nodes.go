@@ -62,6 +62,8 @@ func get(ctx context.Context, inv inventory.Inventory, control []string, r Runne
 		var exit *remote.ExitError
 		if errors.As(err, &exit) && exit.Code == commandNotFound {
 			err = errors.New("there is no cluster on it: `muster init` installs one")
+		} else if exit != nil {
+			exit.Cmd = "kubectl on " + name // its options would hide the reason
 		}
 		return out, err
 	})

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +12,9 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/kubernetes"
@@ -40,8 +39,14 @@ func (c *Cluster) PodLog(ctx context.Context, of Container, lines int, previous 
 	return string(out), nil
 }
 
-// bestShell starts bash if the image has it. The runtime passes no TERM of the client on.
-const bestShell = `echo "The shell is process $$."; export TERM=xterm-256color; if command -v bash >/dev/null; then exec bash; fi; exec sh`
+// Scripts for a container, which use only what a shell has built in. $0 is a mark, by which the second one finds the first.
+const (
+	// bestShell starts bash if the image has it. The runtime passes no TERM of the client on.
+	bestShell = `export TERM=xterm-256color MUSTER_SHELL="$0.$$."; if command -v bash >/dev/null; then exec bash; fi; exec sh`
+	// hangUp sends it SIGHUP if it still runs.
+	hangUp = `cd /proc && for p in [0-9]*; do while read -r e || [ -n "$e" ]; do case $e in *"MUSTER_SHELL=$0.$p."*) kill -HUP $p; exit;; esac; ` +
+		`done 2>/dev/null <$p/environ; done; true`
+)
 
 // Shell starts a shell in a container. It is `kubectl exec` on a control plane whose API server answers, so the
 // administrator's key stays there, and the audit log has the request. The caller closes it, also after the end of ctx.
@@ -51,23 +56,24 @@ func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (re
 		return host, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("find an API server that is ready: %w", err)
+		return nil, fmt.Errorf("find an API server that answers: %w", err)
 	}
 	link, err := c.Pool.Link(ctx, host)
 	if err != nil {
 		return nil, err
 	}
+	mark := rand.Text()
 	exec := func(script string, flags ...string) []string {
-		return kubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script})...)
+		return kubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script, mark})...)
 	}
 	session, err := link.Start(ctx, remote.Cmd{Name: "kubectl exec", Argv: exec(bestShell, "--stdin", "--tty"), Terminal: size})
 	if err != nil {
 		return nil, err
 	}
-	return &shell{Terminal: session, hangUp: func(process string) error {
+	return shell{session, func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
 		defer cancel()
-		_, err := link.Run(ctx, remote.Cmd{Name: "hang up the shell", Argv: exec("kill -HUP " + process)})
+		_, err := link.Run(ctx, remote.Cmd{Name: "hang up the shell", Argv: exec(hangUp)})
 		return err
 	}}, nil
 }
@@ -76,32 +82,16 @@ func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (re
 // would run as long as the container.
 type shell struct {
 	remote.Terminal
-	hangUp func(process string) error
-
-	mu    sync.Mutex
-	first []byte // of the output
+	hangUp func() error
 }
 
-func (s *shell) Read(p []byte) (int, error) {
-	const enough = 4096 // for kubectl's warnings and the first line
-	n, err := s.Terminal.Read(p)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.first = append(s.first, p[:min(n, enough-len(s.first))]...)
-	return n, err
-}
-
-// Close sends SIGHUP to the shell, unless it has ended by itself.
-func (s *shell) Close() error {
+// Close hangs the shell up, unless it has ended well. Another exit code may be that of a kubectl that has lost the API server.
+func (s shell) Close() error {
 	err := s.Terminal.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ended := s.Wait()
-	process := regexp.MustCompile(`The shell is process ([1-9][0-9]+|[2-9])\.`).FindSubmatch(s.first) // 1 is the container's own
-	if exit := new(remote.ExitError); process == nil || ended == nil || errors.As(ended, &exit) {
+	if s.Wait() == nil {
 		return err
 	}
-	return errors.Join(err, s.hangUp(string(process[1])))
+	return errors.Join(err, s.hangUp())
 }
 
 // longestExplanation is the size of the longest answer of a proxier, in bytes: some 30,000 endpoints.

@@ -1,47 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package cluster
 
 import (
-	"io"
-	"strings"
+	"bufio"
+	"fmt"
+	"os/exec"
 	"testing"
-	"testing/iotest"
-
-	"github.com/muster-project/muster/remote"
-	"github.com/muster-project/muster/remote/ssh"
 )
 
-// pastTerminal has printed something, and has ended.
-type pastTerminal struct {
-	remote.Terminal
-	output io.Reader
-	ended  error
-}
-
-func (p pastTerminal) Read(b []byte) (int, error) { return p.output.Read(b) }
-func (p pastTerminal) Close() error               { return nil }
-func (p pastTerminal) Wait() error                { return p.ended }
-
-func TestShellIsHungUpUnlessItHasEnded(t *testing.T) {
-	for _, c := range []struct {
-		output string
-		ended  error
-		want   string
-	}{
-		{"a warning\r\nThe shell is process 17.\r\n" + strings.Repeat("#", 5000), ssh.ErrClosed, "17"},
-		{"The shell is process 17.", nil, ""},
-		{"The shell is process 17.", &remote.ExitError{Code: 3}, ""},
-		{"The shell is process 1.", ssh.ErrClosed, ""},
-		{"The shell is process 17; reboot.", ssh.ErrClosed, ""},
-	} {
-		got := ""
-		s := &shell{Terminal: pastTerminal{output: iotest.OneByteReader(strings.NewReader(c.output)), ended: c.ended}, hangUp: func(process string) error {
-			got = process
-			return nil
-		}}
-		if out, _ := io.ReadAll(s); s.Close() != nil || string(out) != c.output || got != c.want {
-			t.Errorf("%.40q, %v: hangs up %q, want %q", c.output, c.ended, got, c.want)
+func TestHangUpEndsOnlyItsOwnShell(t *testing.T) {
+	start := func(mark string) (*exec.Cmd, func()) {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", bestShell, mark)
+		in, _ := cmd.StdinPipe()
+		out, _ := cmd.StdoutPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
 		}
+		fmt.Fprintln(in, "echo started")
+		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+		return cmd, func() { in.Close(); _ = cmd.Wait() }
+	}
+	own, endOwn := start("own")
+	other, endOther := start("other")
+	for _, mark := range []string{"own", "ended"} {
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", hangUp, mark).CombinedOutput(); err != nil || len(out) > 0 {
+			t.Errorf("%s: %v: %s", mark, err, out)
+		}
+	}
+	endOwn()
+	endOther()
+	if own.ProcessState.String() != "signal: hangup" || !other.ProcessState.Success() {
+		t.Errorf("its own: %s; the other one: %s", own.ProcessState, other.ProcessState)
 	}
 }

@@ -141,7 +141,7 @@ func (f *fake) Journal(_ context.Context, host, unit string, _ int) (string, err
 }
 
 func (f *fake) PodLog(_ context.Context, of cluster.Container, _ int, previous bool) (string, error) {
-	return fmt.Sprintf("%v, previous: %v\nAuthorization: Bearer hunter2\n%s", of, previous, f.says), f.err
+	return fmt.Sprintf("%v, previous: %v\nAuthorization: Bearer hunter2\n2026-12-26T10:13:27Z password: my hunter2\nuser \x1b]\n%s", of, previous, f.says), f.err
 }
 
 func (f *fake) Certificates(_ context.Context, hosts []string) (all []cluster.HostCertificates) {

@@ -78,8 +78,9 @@ type bar struct {
 }
 
 const (
-	lineHeight = 20 // pixels
-	colours    = 12 // of static/style.css
+	lineHeight = 20  // pixels
+	mostBars   = 200 // of a host, which may have sent any number
+	colours    = 12  // of static/style.css
 )
 
 // gantt adds the chart of a run. If its hosts need several pages, those with failures and on the critical path are first.
@@ -115,15 +116,20 @@ func (r *request) gantt(s *section, run history.Run, path []leg) {
 	}
 	hosts, c.pager = paged(r, s, hosts)
 	for _, host := range hosts {
+		tasks := byHost[host]
+		if len(tasks) > mostBars {
+			s.note(warn, fmt.Sprintf("Of the %d tasks of %s, the chart has the first %d.", len(tasks), host, mostBars))
+			tasks = tasks[:mostBars]
+		}
 		row := chartRow{Host: r.hostLink(host)}
-		for i, line := range lines(byHost[host], total/500) {
-			t := byHost[host][i]
-			b := newBar(t, total)
-			b.Y, b.Colour, b.Critical = line*lineHeight, colour[t.Phase], critical[t.ID]
+		for i, line := range lines(tasks, total/500) {
+			b := newBar(tasks[i], total)
+			b.Y, b.Colour, b.Critical = line*lineHeight, colour[tasks[i].Phase], critical[tasks[i].ID]
 			row.Bars, row.Height = append(row.Bars, b), max(row.Height, b.Y+lineHeight)
 		}
 		c.Rows = append(c.Rows, row)
 	}
+	c.Legend = c.Legend[:min(len(c.Legend), mostBars)]
 	c.Ticks, s.Chart = ticks(total), c
 }
 

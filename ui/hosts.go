@@ -129,13 +129,17 @@ func showLog(r *request, key []string, read func(context.Context, Cluster) (stri
 			_, log, _ = strings.Cut(log[len(log)-longestLog:], "\n") // the rest of a line may be a secret without its name
 			log = "[earlier lines are left out]\n" + log
 		}
-		return slices.Collect(strings.Lines(mask.Text(strings.ReplaceAll(ansi.Strip(log), "\r\n", "\n")))), err
+		var lines []string
+		for line := range strings.Lines(log) {
+			lines = append(lines, ansi.Strip(strings.TrimRight(line, "\r\n"))) // a sequence without an end must not hide other lines
+		}
+		return mask.Log(lines), err
 	}}
 	masked.show(r, "Last lines", func(s *section, lines []string) {
 		words := strings.Fields(strings.ToLower(r.query.Get("q")))
 		s.Text = strings.Join(slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 			return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(strings.ToLower(line), word) })
-		}), "")
+		}), "\n")
 		switch {
 		case len(lines) == 0:
 			s.note(plain, "The log is empty.")

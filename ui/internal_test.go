@@ -4,15 +4,20 @@ package ui
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/remote/ssh"
 )
 
 func TestReadingsAge(t *testing.T) {
@@ -39,10 +44,59 @@ func TestReadingsAge(t *testing.T) {
 		t.Errorf("the value has outlived an error: %+v", got)
 	}
 	now = now.Add(keepTime + time.Second)
-	if got := rs.get(w); !got.at.IsZero() {
-		t.Errorf("it was kept: %+v", got)
+	rs.get(wish{key: "another", poll: true})
+	if got := rs.get(wish{key: w.key, poll: true}); !errors.Is(got.err, errNotKept) || got.done != nil {
+		t.Errorf("a poll for what was not kept: %+v", got)
 	}
-	finish(nil)
+}
+
+func TestReadsThatWereLeftGiveWay(t *testing.T) {
+	var late atomic.Int64
+	rs := newReadings(t.Context(), 1, func() time.Time { return time.Unix(1, late.Load()) })
+	hangs := make(chan struct{})
+	for i := range direct {
+		rs.get(wish{key: fmt.Sprint(i), read: func(ctx context.Context) (any, error) {
+			hangs <- struct{}{}
+			<-ctx.Done()
+			return "no host answers", nil
+		}})
+		<-hangs
+	}
+	late.Store(int64(2 * leftTime))
+	<-rs.get(wish{key: "wanted", read: func(context.Context) (any, error) { return nil, nil }}).done
+	for i := range direct {
+		if got := rs.get(wish{key: fmt.Sprint(i), poll: true}); got.value != nil {
+			t.Errorf("a cancelled read has the value %v", got.value)
+		}
+	}
+}
+
+// largeObjects is an API of which at most 20 fit into an answer.
+type largeObjects struct{ all, failsAt int }
+
+func (l largeObjects) Get(_ context.Context, path string) ([]byte, error) {
+	query, _ := url.ParseQuery(path[1:])
+	limit, _ := strconv.Atoi(query.Get("limit"))
+	from, _ := strconv.Atoi(query.Get("continue"))
+	n, next := min(limit, l.all-from), ""
+	switch {
+	case n > 20:
+		return nil, ssh.ErrTooLong
+	case from >= l.failsAt:
+		return nil, errors.New("down")
+	case from+n < l.all:
+		next = strconv.Itoa(from + n)
+	}
+	return json.Marshal(map[string]any{"items": make([]int, n), "metadata": map[string]string{"continue": next}})
+}
+
+func TestListsOfLargeObjects(t *testing.T) {
+	for api, want := range map[largeObjects]string{{100, 1000}: "100 []", {100, 5}: "5 [read : down]", {9999, 9999}: "Only the first"} {
+		found, err := readList[int](t.Context(), api, "", nil)
+		if got := fmt.Sprint(len(found.items), found.missing); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%v: got %s, %v; want %s", api, got, err, want)
+		}
+	}
 }
 
 func TestHealthyIsOnlyWhatWasTested(t *testing.T) {

@@ -165,6 +165,6 @@ func (s *server) terminal(w http.ResponseWriter, web *http.Request) {
 		return c.Shell(ctx, r.container(), size)
 	})
 	if err != nil {
-		s.Logf("%s: the shell in pod %s may still run: %v", r.cluster.Name, containerName(r.container()), err)
+		s.Logf("%s: the shell in pod %s may still run: %q", r.cluster.Name, containerName(r.container()), err) // a pod must not print lines here
 	}
 }

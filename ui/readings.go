@@ -4,8 +4,8 @@ package ui
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"time"
 )
@@ -15,6 +15,8 @@ const (
 	readTime = 10 * time.Minute
 	// keepTime is how long a reading is kept that no page shows.
 	keepTime = 10 * time.Minute
+	// leftTime is after how long a read that no page waits for gives way to others.
+	leftTime = 15 * time.Second
 	// direct is how many readings run at a time besides those of the fleet's page.
 	direct = 16
 )
@@ -46,14 +48,16 @@ type result struct {
 
 type reading struct {
 	result
-	used  time.Time
-	hurry chan struct{} // closed to take the read out of the queue; nil if it is not there
+	used   time.Time
+	hurry  chan struct{} // closed to take the read out of the queue; nil if it is not there
+	cancel context.CancelCauseFunc
 }
 
 // wish is what a page needs.
 type wish struct {
 	key    string
 	maxAge time.Duration // an older result is read again
+	poll   bool          // no read begins
 	queue  bool          // the read waits for its turn among those of the fleet's page
 	read   func(context.Context) (any, error)
 }
@@ -63,17 +67,24 @@ func (rs *readings) get(w wish) result {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	now := rs.now()
-	maps.DeleteFunc(rs.all, func(_ string, r *reading) bool { return r.done == nil && now.Sub(r.used) > keepTime })
+	rs.tidy(now, w.key)
 	r := rs.all[w.key]
+	if r == nil && w.poll {
+		return result{err: errNotKept}
+	}
 	if r == nil {
 		r = &reading{}
 		rs.all[w.key] = r
 	}
 	r.used = now
-	if r.done == nil && (r.at.IsZero() || now.Sub(r.at) >= w.maxAge) && rs.ctx.Err() == nil {
+	if !w.poll && r.done == nil && (r.at.IsZero() || now.Sub(r.at) >= w.maxAge) && rs.ctx.Err() == nil {
+		ctx, cancel := context.WithCancelCause(rs.ctx)
 		hurry := make(chan struct{})
-		r.begun, r.done, r.hurry = now, make(chan struct{}), hurry
-		rs.running.Go(func() { rs.run(r, w, hurry) })
+		r.begun, r.done, r.hurry, r.cancel = now, make(chan struct{}), hurry, cancel
+		rs.running.Go(func() {
+			defer cancel(nil)
+			rs.run(ctx, r, w, hurry)
+		})
 	}
 	if !w.queue && r.hurry != nil {
 		close(r.hurry)
@@ -82,7 +93,22 @@ func (rs *readings) get(w wish) result {
 	return r.result
 }
 
-func (rs *readings) run(r *reading, w wish, hurry <-chan struct{}) {
+var errNotKept = errors.New("there is no current reading: press Read again")
+
+// tidy deletes readings that no page shows, but for one, and cancels such reads if they keep others waiting.
+func (rs *readings) tidy(now time.Time, except string) {
+	for key, r := range rs.all {
+		switch unused := now.Sub(r.used); {
+		case key == except:
+		case r.done == nil && unused > keepTime:
+			delete(rs.all, key)
+		case r.done != nil && r.hurry == nil && unused > leftTime && len(rs.other) == direct:
+			r.cancel(errNotKept)
+		}
+	}
+}
+
+func (rs *readings) run(ctx context.Context, r *reading, w wish, hurry <-chan struct{}) {
 	slots, queued := rs.queued, rs.queued
 	if !w.queue {
 		queued = nil
@@ -93,11 +119,14 @@ func (rs *readings) run(r *reading, w wish, hurry <-chan struct{}) {
 		slots = rs.other
 		slots <- struct{}{}
 	}
-	ctx, cancel := context.WithTimeoutCause(rs.ctx, readTime, fmt.Errorf("no answer within %s", readTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, readTime, fmt.Errorf("no answer within %s", readTime))
 	defer cancel()
 	value, err := any(nil), context.Cause(ctx)
 	if err == nil {
 		value, err = w.read(ctx)
+	}
+	if ctx.Err() != nil {
+		value, err = nil, context.Cause(ctx) // hosts that were not waited for are not unreachable
 	}
 	<-slots
 	rs.mu.Lock()

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -62,8 +61,7 @@ type request struct {
 	cluster fleet.Cluster  // of all pages but the fleet's
 	host    inventory.Host // that the query names
 	now     time.Time
-	// age returns how old a reading may be, for one that is current for some time.
-	age     func(current time.Duration) time.Duration
+	reads   reads
 	pending []chan struct{}
 }
 
@@ -74,24 +72,31 @@ const (
 	pollHeader = "Muster-Poll"
 )
 
-func anyAge(time.Duration) time.Duration { return math.MaxInt64 }
+// reads is which readings a request begins.
+type reads int
+
+const (
+	readOld reads = iota // those that are missing, or no longer current
+	readAll
+	readNone
+)
 
 // handler serves a page. A POST reads all of it again.
 func (s *server) handler(p page) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		age := func(current time.Duration) time.Duration { return current }
+		which := readOld
 		switch {
 		case r.Method == http.MethodPost:
-			s.build(p, r.URL.Query(), func(time.Duration) time.Duration { return 0 })
+			s.build(p, r.URL.Query(), readAll)
 			w.Header().Set("Location", "./"+p.path+"?"+r.URL.Query().Encode())
 			w.WriteHeader(http.StatusSeeOther)
 			return
 		case r.Header.Get(pollHeader) != "":
-			age = anyAge
+			which = readNone
 		}
-		built := s.build(p, r.URL.Query(), age)
+		built := s.build(p, r.URL.Query(), which)
 		if built.await(r.Context()) {
-			built = s.build(p, r.URL.Query(), anyAge)
+			built = s.build(p, r.URL.Query(), readNone)
 		}
 		s.render(w, built.view)
 	})
@@ -111,8 +116,8 @@ func (r *request) await(ctx context.Context) bool {
 }
 
 // build returns a request with its view, which may be that of an error.
-func (s *server) build(p page, query url.Values, age func(time.Duration) time.Duration) *request {
-	r := &request{server: s, path: p.path, query: query, now: time.Now(), age: age}
+func (s *server) build(p page, query url.Values, which reads) *request {
+	r := &request{server: s, path: p.path, query: query, now: time.Now(), reads: which}
 	if err := r.resolve(p); err != nil {
 		r.refuse(err)
 	} else {
@@ -214,9 +219,12 @@ const shortly = 5 * time.Second
 
 // start returns the state of a source's reading, which begins if it has to.
 func (from source[T]) start(r *request, c fleet.Cluster, queue bool) result {
-	open := r.Open
+	open, maxAge := r.Open, max(from.current, shortly)
+	if r.reads == readAll {
+		maxAge = 0
+	}
 	got := r.readings.get(wish{
-		key: c.File + "\x00" + strings.Join(from.key, "\x00"), maxAge: r.age(max(from.current, shortly)), queue: queue,
+		key: c.File + "\x00" + strings.Join(from.key, "\x00"), maxAge: maxAge, poll: r.reads == readNone, queue: queue,
 		read: func(ctx context.Context) (any, error) {
 			opened, done, err := open(c)
 			if err != nil {

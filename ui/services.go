@@ -87,6 +87,9 @@ func servicePage(r *request) {
 		for _, f := range report.Findings[:min(len(report.Findings), mostFindings)] {
 			s.finding(bad, f.Nodes, f.Finding)
 		}
+		if more := len(report.Findings) - mostFindings; more > 0 {
+			s.note(bad, fmt.Sprintf("`muster diagnose service %s/%s` has %d more findings", to.Namespace, to.Name, more))
+		}
 		var problems []string
 		for _, n := range report.Nodes {
 			if n.Problem != "" {

@@ -45,7 +45,7 @@ func fleetPage(r *request) {
 	if n := len(r.pending); n > 0 {
 		list.Stamp, list.Reading, list.at = fmt.Sprintf("reading %d of %d", n, len(r.fleet)), true, r.now
 	}
-	summary.tile("Clusters", text(len(r.fleet)), fmt.Sprintf("with %d hosts", hosts))
+	summary.tile("Clusters", text(len(r.fleet)), fmt.Sprintf("hosts: %d", hosts))
 	counted := func(st state, n int) cell {
 		if n == 0 {
 			st = plain
@@ -178,7 +178,7 @@ func overviewPage(r *request) {
 		findings(s, st.Hosts)
 		var rows [][]cell
 		for _, a := range st.APIServers {
-			rows = append(rows, []cell{r.hostLink(a.Host), text(a.Address), apiState(a), text(fmt.Sprintf("%d of %d", a.ReadyOn, a.Nodes)), prose(a.Reason)})
+			rows = append(rows, []cell{r.hostLink(a.Host), text(a.Address), apiState(a), readyOn(a), prose(a.Reason)})
 		}
 		r.table(s, "API server, Address, State, Ready for nodes, Reason", rows, "No API server is known.")
 	})
@@ -189,6 +189,13 @@ func apiState(a cluster.APIServer) cell {
 		return is(unknown, "unknown")
 	}
 	return is(goodIf(a.ReadyOn > 0), string(a.State))
+}
+
+func readyOn(a cluster.APIServer) cell {
+	if a.Nodes == 0 {
+		return cell{}
+	}
+	return share(a.ReadyOn, a.Nodes)
 }
 
 // mostFindings is how many different findings a section shows.

@@ -98,7 +98,7 @@ func Serve(ctx context.Context, o Options) error {
 		return fmt.Errorf("%w: choose another port, or none", err)
 	}
 	web := &http.Server{
-		Handler: newAccess(listener.Addr().String(), o, s.routes()), ReadHeaderTimeout: 10 * time.Second,
+		Handler: newAccess(listener.Addr().String(), o, s.routes()), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	context.AfterFunc(ctx, func() { _ = web.Close() }) // Serve has the result

@@ -162,9 +162,12 @@ const longestText = 2000
 
 // clean returns a message of a host or a program without secrets and colours, and cuts a long one.
 func clean(text string) string {
-	text = mask.Text(ansi.Strip(text[:min(len(text), 4*longestText)])) // a secret that is cut may not be recognised
+	return cut(mask.Text(ansi.Strip(text[:min(len(text), 4*longestText)]))) // a secret that is cut may not be recognised
+}
+
+func cut(text string) string {
 	if len(text) > longestText {
-		text = strings.ToValidUTF8(text[:longestText], "") + "…"
+		return strings.ToValidUTF8(text[:longestText], "") + "…"
 	}
 	return text
 }
@@ -239,6 +242,11 @@ func (r *request) table(s *section, columns string, rows [][]cell, empty string)
 	})
 	s.Table = &table{Columns: strings.Split(columns, ", "), Empty: empty}
 	s.Table.Rows, s.Table.pager = paged(r, s, rows)
+	for _, row := range s.Table.Rows {
+		for i := range row {
+			row[i].Text = cut(row[i].Text)
+		}
+	}
 }
 
 // pager leads to the other pages of a long list.

@@ -5,33 +5,57 @@ package ui
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/remote/ssh"
 )
 
-// mostPages is how many pages of a list are read from the API, with 500 objects each.
-const mostPages = 10
+// Limits of a list that is read from the API.
+const (
+	mostObjects  = 5000
+	mostRequests = 40
+)
 
 // list returns the source of the objects at a path. Their types have no fields for data or variables of the
 // environment, so these reach no page.
 func list[T any](path string, query url.Values) source[partial[T]] {
-	return source[partial[T]]{key: []string{"list", path, query.Encode()}, read: func(ctx context.Context, c Cluster) (found partial[T], _ error) {
-		api, next := c.API(ctx), ""
-		for range mostPages {
-			items, more, err := objects.Page[T](ctx, api, path, query, next)
-			found.items = append(found.items, items...)
-			if next = more; err != nil || next == "" {
-				return found, err
-			}
-		}
-		found.missing = []string{fmt.Sprintf("Only the first %d were read: choose a namespace.", len(found.items))}
-		return found, nil
+	return source[partial[T]]{key: []string{"list", path, query.Encode()}, read: func(ctx context.Context, c Cluster) (partial[T], error) {
+		return readList[T](ctx, c.API(ctx), path, query)
 	}}
+}
+
+// readList requests fewer objects at a time if they are large: any user of the cluster can create such.
+func readList[T any](ctx context.Context, api objects.Getter, path string, query url.Values) (found partial[T], _ error) {
+	limit, next := 500, ""
+	for requests := 0; requests < mostRequests && len(found.items) < mostObjects; requests++ {
+		page := url.Values{"limit": {strconv.Itoa(limit)}}
+		maps.Copy(page, query)
+		items, more, err := objects.Page[T](ctx, api, path, page, next)
+		switch {
+		case errors.Is(err, ssh.ErrTooLong) && limit > 5:
+			limit /= 10
+			continue
+		case err != nil && len(found.items) == 0:
+			return found, err
+		case err != nil:
+			found.missing = errorLines(err)
+			return found, nil
+		}
+		found.items, limit = append(found.items, items...), min(2*limit, 500)
+		if next = more; next == "" {
+			return found, nil
+		}
+	}
+	found.missing = []string{fmt.Sprintf("Only the first %d were read: choose a namespace.", len(found.items))}
+	return found, nil
 }
 
 // askNamespace adds the form of a list of objects, and returns its namespace, which is empty for all.

@@ -159,6 +159,9 @@ func await[T any](ctx, life context.Context, f func() (T, error), discard func(T
 // maxOutput is how much output Run collects, in bytes. Use a Session for more.
 const maxOutput = 16 << 20
 
+// ErrTooLong is the error of Run for a command that prints too much.
+var ErrTooLong = fmt.Errorf("more than %d MiB of output", maxOutput>>20)
+
 // Run runs a command as root and waits for it. If its exit code is not 0, the
 // error is a *remote.ExitError, and the result still has its output.
 func (c *Conn) Run(ctx context.Context, cmd remote.Cmd) (remote.Result, error) {
@@ -187,7 +190,7 @@ func (s *Session) collect(cmd remote.Cmd, in io.Reader) (remote.Result, error) {
 	var out bytes.Buffer
 	n, err := io.Copy(&out, io.LimitReader(s, maxOutput+1))
 	if n > maxOutput {
-		return remote.Result{}, fmt.Errorf("run %s on %s: more than %d MiB of output", cmd, s.conn.Address(), maxOutput>>20)
+		return remote.Result{}, fmt.Errorf("run %s on %s: %w", cmd, s.conn.Address(), ErrTooLong)
 	}
 	if wait := s.Wait(); wait != nil {
 		err = wait

@@ -18,7 +18,7 @@ function replace(old, fresh) {
 }
 
 async function update() {
-  const answer = await fetch(location.href, { headers: live.checked && !("pending" in sections.dataset) ? {} : { "Muster-Poll": "1" } });
+  const answer = await fetch(location.href, { headers: live.checked ? {} : { "Muster-Poll": "1" }, signal: AbortSignal.timeout(30000) });
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   const fresh = page.getElementById("sections");
   const ids = (parent) => [...parent.children].map((s) => s.id).join();
@@ -46,7 +46,7 @@ for (;;) {
     await update();
   } catch {
     // It does not try again: another program may get the port, and with it the session.
-    lost.textContent = "muster ui does not answer, so this page is out of date. Start it again, and open the new link.";
+    lost.textContent = "muster ui does not answer, so this page is out of date. Reload it, or start muster ui again and open the new link.";
     lost.hidden = false;
     sections.classList.add("old");
     break;

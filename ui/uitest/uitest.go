@@ -19,7 +19,7 @@ import (
 )
 
 // patience is how long a page or a shell may take on a busy computer.
-const patience = 4 * time.Minute
+const patience = 90 * time.Second
 
 // Client has a session.
 type Client struct {
