@@ -126,6 +126,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/hollow -out docs/benchmarks.md
+	$(GO) test ./pool -run NONE -bench FiftyHosts -benchtime 1x -out ../docs/benchmarks.md
 	$(GO) run ./e2e/bench/network -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/addons -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md

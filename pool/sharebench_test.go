@@ -4,6 +4,7 @@ package pool_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -38,7 +39,7 @@ func BenchmarkFiftyHosts(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	real, err := bundle.Open(filepath.Join(dir, kubernetes.Releases()[0].Version))
+	real, err := bundle.Open(cmp.Or(os.Getenv("MUSTER_BUNDLE"), filepath.Join(dir, kubernetes.Releases()[0].Version)))
 	if err != nil {
 		b.Skip(err)
 	}
@@ -56,6 +57,7 @@ func BenchmarkFiftyHosts(b *testing.B) {
 			}
 			got := s.transfer(b, p, c.running)
 			one = s.file(b, "muster-node").Size + blobSizes(p, "cp-1")
+			b.ReportMetric(float64(got.Sent)/float64(one), "bundles")
 			fmt.Fprintf(&rows, "| %s | %.0f | %.0f | **%.2f** | %.0f | %.1f |\n",
 				c.name, mb(got.Sent), mb(got.Node), float64(got.Sent)/float64(one), mb(got.Shared), float64(got.Sent+got.Shared)/float64(one))
 		})
