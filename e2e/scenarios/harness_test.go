@@ -153,6 +153,12 @@ func (u *user) runUntil(t *testing.T, text string, event func(*os.Process), prog
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute)
 	defer cancel()
+	return u.runIn(ctx, t, text, event, program, args...)
+}
+
+// runIn is runUntil for a program that is killed when ctx ends; its code is -1 then.
+func (u *user) runIn(ctx context.Context, t *testing.T, text string, event func(*os.Process), program string, args ...string) result {
+	t.Helper()
 	cmd := exec.CommandContext(ctx, filepath.Join(u.dir, program), args...)
 	cmd.Env = u.env
 	var stdout bytes.Buffer
@@ -164,6 +170,8 @@ func (u *user) runUntil(t *testing.T, text string, event func(*os.Process), prog
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		r.code = exit.ExitCode()
+	} else if err != nil && ctx.Err() != nil { // it has not started, or has ended at that moment
+		r.code = -1
 	} else if err != nil {
 		t.Fatalf("%s %s: %v", program, strings.Join(args, " "), err)
 	}
