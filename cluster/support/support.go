@@ -46,10 +46,13 @@ func (a *Archive) Add(name, about string, content []byte, err error) {
 		return
 	}
 	text := ""
-	if path.Ext(name) == ".json" {
+	switch path.Ext(name) {
+	case ".json":
 		if masked, err := mask.JSON(content); err == nil {
 			text = string(masked)
 		}
+	case ".txt": // some are logs, with a time before each line
+		text = strings.Join(mask.Log(strings.Split(string(content), "\n")), "\n")
 	}
 	a.files = append(a.files, File{name, about, cmp.Or(text, mask.Text(string(content)))})
 }

@@ -45,6 +45,24 @@ func TestArchive(t *testing.T) {
 	}
 }
 
+// A secret with spaces, or on the next line, is found by the beginning of its line, where logs have a time.
+func TestLogsHaveNoSecrets(t *testing.T) {
+	var a support.Archive
+	for i, stamp := range []string{"2026-03-01T12:00:00+0000 w-1 kubelet[812]: ", "2026-03-01T12:00:00.1Z stdout F "} {
+		log := stamp + "password: two " + secret + "\n" + stamp + "token: |\n" + stamp + "  " + secret + "\n"
+		a.Add(strings.Repeat("a", i+1)+".txt", "a log", []byte(log), nil)
+	}
+	var out bytes.Buffer
+	if err := a.Write(&out, "demo", time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range read(t, &out) {
+		if strings.Contains(text, secret) {
+			t.Errorf("%s has a secret:\n%s", name, text)
+		}
+	}
+}
+
 // read returns the files of an archive.
 func read(t *testing.T, from io.Reader) map[string]string {
 	t.Helper()

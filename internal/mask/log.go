@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	// stamp is what the kubelet and journalctl write before a line: its time, and the program.
-	stamp = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ (?:\S+\[\d+\]: )?`)
+	// stamp is what the kubelet, containerd and journalctl write before a line: its time, and the stream, or the host and the program.
+	stamp = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ (?:std(?:out|err) [FP] |(?:[a-z0-9.-]+ )?(?:\S+\[\d+\]|kernel): )?`)
 	// keyLine is a line that can be part of a key in PEM (RFC 1421).
 	keyLine = regexp.MustCompile(`[A-Za-z0-9+/=]{16,}|Proc-Type:|^\s*$`)
 )
