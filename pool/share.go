@@ -31,7 +31,7 @@ type shared struct {
 // Share lets hosts serve each other the blobs of a plan until end is called, if the inventory
 // allows that and Locked is set. Faults cause no error: see Transfers.
 func (p *Pool) Share(ctx context.Context, run plan.Plan) (end func()) {
-	if !p.shares() || p.Bundle == nil {
+	if !p.Locked || !p.Inventory.SharesBundle() || p.Bundle == nil {
 		return func() {}
 	}
 	blobs, offers := sharedBlobs(p.Bundle, run)

@@ -206,6 +206,19 @@ func TestFiftyHostsGetTwoCopies(t *testing.T) {
 	}
 }
 
+// `muster check` comes before `muster init`, and takes no lock.
+func TestCheckSharesMusterNode(t *testing.T) {
+	s := newSwarm(t, 8)
+	s.Locked = false
+	s.bare(t, s.names)
+	if err := s.Connect(t.Context(), s.names); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Transfers(); got.Sent > 2*s.file(t, "muster-node").Size || got.Faults != nil {
+		t.Errorf("%+v, want two uploads", got)
+	}
+}
+
 // Hosts of the running cluster serve the programs that they have installed, unless these were changed.
 func TestJoinIsServedByTheCluster(t *testing.T) {
 	s := newSwarm(t, 12)
@@ -236,9 +249,8 @@ func TestNoHostListensWithoutNeed(t *testing.T) {
 			s.Inventory.ShareBundle = ""
 			s.run(t, s.names)
 		},
-		"check and plan": func(t *testing.T, s *swarm) {
+		"plan": func(t *testing.T, s *swarm) {
 			s.Locked = false
-			s.bare(t, s.names)
 			if err := s.Connect(t.Context(), s.names); err != nil {
 				t.Fatal(err)
 			}

@@ -14,9 +14,10 @@ import (
 )
 
 // shareNode lets hosts serve each other muster-node until end is called. It is an eighth of what a
-// host gets: uploaded to each, it would be most of what this computer sends.
+// host gets: uploaded to each, it would be most of what this computer sends. `muster check`
+// usually installs it, so that this does not depend on Locked.
 func (p *Pool) shareNode(ctx context.Context) (end func()) {
-	if !p.shares() || p.Guest {
+	if !p.Inventory.SharesBundle() || p.Guest {
 		return func() {}
 	}
 	var offers []protocol.Offer

@@ -50,9 +50,6 @@ type seat struct {
 
 func (m *member) port() netip.AddrPort { return netip.AddrPortFrom(m.Address, templates.SharePort) }
 
-// shares reports whether hosts serve each other: only for commands that change hosts.
-func (p *Pool) shares() bool { return p.Locked && p.Inventory.SharesBundle() }
-
 func (p *Pool) peerTimeout() time.Duration { return cmp.Or(p.PeerTimeout, 5*time.Second) }
 
 // transferTimeout is how long a transfer between hosts may take. A receiver gives up earlier by
