@@ -27,6 +27,7 @@ type HostCertificates struct {
 
 // Certificates returns the certificates on the named hosts, in their order.
 func (c *Cluster) Certificates(ctx context.Context, hosts []string) []HostCertificates {
+	c.Pool.LinkAll(ctx, hosts)
 	return certificatesOf(ctx, c.Pool, hosts)
 }
 

@@ -58,7 +58,10 @@ func names(hosts []inventory.Host) []string {
 }
 
 // Status returns how the cluster and its hosts are; see Look.
-func (c *Cluster) Status(ctx context.Context) (Status, error) { return Look(ctx, c.Inventory, c.Pool) }
+func (c *Cluster) Status(ctx context.Context) (Status, error) {
+	c.Pool.LinkAll(ctx, c.Names())
+	return Look(ctx, c.Inventory, c.Pool)
+}
 
 // Preview returns which steps of a plan would change something. It changes nothing
 // and waits for no condition.

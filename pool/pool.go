@@ -127,6 +127,15 @@ func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 	})
 }
 
+// LinkAll calls Link for all hosts, whose later calls return the errors. It is for callers with a deadline for each
+// host, which must not pass while hosts that do not answer keep the others waiting; see AtOnce.
+func (p *Pool) LinkAll(ctx context.Context, names []string) {
+	_ = each(names, func(name string) error {
+		_, err := p.Link(ctx, name)
+		return err
+	})
+}
+
 // Host connects to the muster-node of a host, or returns the existing connection.
 func (p *Pool) Host(ctx context.Context, name string) (*Conn, error) {
 	return p.host(name).agent.get(ctx, func() (*Conn, error) {

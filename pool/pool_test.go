@@ -229,6 +229,19 @@ func TestOneHostAtATime(t *testing.T) {
 	}
 }
 
+// The wait for other hosts does not count in the deadline of a host.
+func TestLinkAllLeavesNoWait(t *testing.T) {
+	f := newFleet(t)
+	f.AtOnce = 1
+	f.LinkAll(t.Context(), []string{"cp-1", "unknown", "w-1"})
+	for _, name := range []string{"cp-1", "w-1"} {
+		f.machines[name].Close() // a login would fail now
+		if _, err := f.Link(t.Context(), name); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // Two operators: the second is told who is at work.
 func TestLock(t *testing.T) {
 	f := newFleet(t)
