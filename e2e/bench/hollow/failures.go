@@ -160,6 +160,9 @@ func (b *bench) list(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer client.CloseIdleConnections()
+	if !get(ctx, client, config.Host+"/api/v1/pods") { // a client that is refused would be no load
+		return "", errors.New("the client gets no list even alone")
+	}
 	listing, cancel := context.WithTimeout(ctx, b.options.window)
 	defer cancel()
 	var answered atomic.Int64
@@ -176,9 +179,6 @@ func (b *bench) list(ctx context.Context) (string, error) {
 		})
 	}
 	clients.Wait()
-	if answered.Load() == 0 {
-		return "", errors.New("the client got no list")
-	}
 	return fmt.Sprintf("it got %d lists", answered.Load()), ctx.Err()
 }
 
