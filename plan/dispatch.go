@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/muster-project/muster/plan/step"
@@ -20,7 +21,7 @@ type state struct {
 	blocked    int      // number of its needs that have not succeeded
 	dependents []*state // tasks that need it
 	settled    bool     // it has ended, or will not run
-	err        error
+	err        error    // ErrNotRun until it has run
 	took       time.Duration
 	begin      time.Duration
 	counts     map[step.State]int
@@ -36,12 +37,35 @@ type state struct {
 	awaited   bool    // hosts take no slot before it has succeeded
 }
 
-// queue has the tasks of one host that have not begun, in the order of the plan, and the
-// number of those that are running.
+// place names the queue of a task. A control plane has thousands of tasks for other hosts, which must not delay its own.
+type place struct {
+	host      string
+	forOthers bool
+}
+
+func (t Task) place() place { return place{t.Host, t.About() != t.Host} }
+
+func comparePlaces(a, b place) int {
+	if a.host != b.host || a.forOthers == b.forOthers {
+		return cmp.Compare(a.host, b.host)
+	}
+	if a.forOthers {
+		return 1
+	}
+	return -1
+}
+
+// queue has the tasks of a place whose needs have succeeded and that have not begun, in the order of
+// the plan, and the number of those that are running.
 type queue struct {
 	waiting  []*state
 	running  int
 	fetching int
+}
+
+func (q *queue) add(s *state) {
+	i, _ := slices.BinarySearchFunc(q.waiting, s, func(a, b *state) int { return cmp.Compare(a.order, b.order) })
+	q.waiting = slices.Insert(q.waiting, i, s)
 }
 
 // largeTransfer is the size in bytes from which a host transfers the blobs of one task
@@ -63,14 +87,17 @@ func (t Task) fetchesMuch() bool {
 }
 
 func newRun(r *Runner, p Plan) *run {
-	run := &run{runner: r, start: time.Now(), tasks: make(map[ID]*state, len(p.Tasks)), hosts: make(map[string]*queue)}
+	run := &run{runner: r, start: time.Now(), tasks: make(map[ID]*state, len(p.Tasks)), queues: make(map[place]*queue)}
+	run.working = make(chan struct{}, cmp.Or(r.AtOnce, 512))
 	for i, t := range p.Tasks {
-		s := &state{task: t, order: i, counts: make(map[step.State]int)}
+		s := &state{task: t, order: i, err: ErrNotRun, counts: make(map[step.State]int)}
 		run.tasks[t.ID()] = s
-		if run.hosts[t.Host] == nil {
-			run.hosts[t.Host] = &queue{}
+		if run.queues[t.place()] == nil {
+			run.queues[t.place()] = &queue{}
 		}
-		run.hosts[t.Host].waiting = append(run.hosts[t.Host].waiting, s)
+		if r.Check || len(t.Needs) == 0 {
+			run.queues[t.place()].add(s)
+		}
 	}
 	if r.Check { // nothing is changed, so no task has to wait
 		return run
@@ -91,8 +118,8 @@ func newRun(r *Runner, p Plan) *run {
 func (r *run) dispatch(ctx context.Context) {
 	returned := make(chan *state)
 	running := 0
-	start := func(host string) {
-		for _, s := range r.next(host) {
+	start := func(at place) {
+		for _, s := range r.next(at) {
 			running++
 			go func() {
 				r.task(ctx, s)
@@ -100,8 +127,8 @@ func (r *run) dispatch(ctx context.Context) {
 			}()
 		}
 	}
-	for _, host := range slices.Sorted(maps.Keys(r.hosts)) {
-		start(host)
+	for _, at := range slices.SortedFunc(maps.Keys(r.queues), comparePlaces) {
+		start(at)
 	}
 	for running > 0 {
 		s := <-returned
@@ -110,8 +137,8 @@ func (r *run) dispatch(ctx context.Context) {
 		if ctx.Err() != nil {
 			continue
 		}
-		for _, host := range touched {
-			start(host)
+		for _, at := range touched {
+			start(at)
 		}
 	}
 	r.giveUp(ctx.Err() != nil)
@@ -120,9 +147,8 @@ func (r *run) dispatch(ctx context.Context) {
 // giveUp settles the remaining tasks: no task is running that they could wait for.
 func (r *run) giveUp(cancelled bool) {
 	refused := make(map[Lane]*LaneError)
-	for _, q := range r.hosts {
+	for _, q := range r.queues {
 		for _, s := range q.waiting {
-			s.err = ErrNotRun
 			if !s.restarts || cancelled {
 				continue
 			}
@@ -145,34 +171,33 @@ func (r *run) giveUp(cancelled bool) {
 	}
 }
 
-// end records the result of a task. It returns the hosts that may start further tasks,
+// end records the result of a task. It returns the places that may start further tasks,
 // sorted.
-func (r *run) end(s *state) []string {
-	q := r.hosts[s.task.Host]
+func (r *run) end(s *state) []place {
+	q := r.queues[s.task.place()]
 	q.running--
 	if s.task.fetchesMuch() {
 		q.fetching--
 	}
-	touched := []string{s.task.Host}
+	touched := []place{s.task.place()}
 	if !s.settled { // it needs a slot
-		i, _ := slices.BinarySearchFunc(q.waiting, s, func(a, b *state) int { return cmp.Compare(a.order, b.order) })
-		q.waiting = slices.Insert(q.waiting, i, s)
+		q.add(s)
 		return touched
 	}
 	s.succeeded = s.err == nil
 	for _, d := range s.dependents {
 		if !s.succeeded {
-			r.drop(d)
-			continue
+			break // they are never queued
 		}
 		if d.blocked--; d.blocked == 0 {
-			touched = append(touched, d.task.Host)
+			r.queues[d.task.place()].add(d)
+			touched = append(touched, d.task.place())
 		}
 	}
 	if r.freesSlots(s) {
 		touched = append(touched, r.awaitingSlots()...)
 	}
-	slices.Sort(touched)
+	slices.SortFunc(touched, comparePlaces)
 	return slices.Compact(touched)
 }
 
@@ -188,47 +213,41 @@ func (r *run) freesSlots(s *state) bool {
 	return returned || s.succeeded && s.awaited
 }
 
-// awaitingSlots returns the hosts with tasks that wait for a slot.
-func (r *run) awaitingSlots() []string {
-	var hosts []string
-	for host, q := range r.hosts {
+// awaitingSlots returns the places with tasks that wait for a slot.
+func (r *run) awaitingSlots() []place {
+	var places []place
+	for at, q := range r.queues {
 		if slices.ContainsFunc(q.waiting, func(s *state) bool { return s.restarts }) {
-			hosts = append(hosts, host)
+			places = append(places, at)
 		}
 	}
-	return hosts
+	return places
 }
 
-// drop settles a task that will not run, and all tasks that need it.
-func (r *run) drop(s *state) {
-	if s.settled {
-		return
+// next removes the tasks that can start now from a queue and returns them, in the order of the plan.
+func (r *run) next(at place) []*state {
+	q, limit := r.queues[at], r.runner.perHost()
+	if at.forOthers {
+		limit *= 8
 	}
-	s.settled, s.err = true, ErrNotRun
-	q := r.hosts[s.task.Host]
-	q.waiting = slices.DeleteFunc(q.waiting, func(w *state) bool { return w == s })
-	for _, d := range s.dependents {
-		r.drop(d)
-	}
-}
-
-// next removes the tasks that can start now from a host's queue and returns them, in the
-// order of the plan.
-func (r *run) next(host string) []*state {
-	var turn []*state
-	q := r.hosts[host]
-	q.waiting = slices.DeleteFunc(q.waiting, func(s *state) bool {
+	var turn, passed []*state
+	for _, s := range q.waiting {
+		if q.running >= limit {
+			break
+		}
 		fetches := s.task.fetchesMuch()
-		if s.blocked > 0 || q.running >= r.runner.perHost() || fetches && q.fetching > 0 || !r.admit(s) {
-			return false
+		if fetches && q.fetching > 0 || !r.admit(s) {
+			passed = append(passed, s)
+			continue
 		}
 		q.running++
 		if fetches {
 			q.fetching++
 		}
 		turn = append(turn, s)
-		return true
-	})
+	}
+	q.waiting = q.waiting[len(turn):] // the rest of a long queue is not moved
+	copy(q.waiting, passed)
 	return turn
 }
 
@@ -256,6 +275,14 @@ func (r *run) admit(s *state) bool {
 // task executes one task, in a goroutine of its own. A task that turns out to need a slot
 // returns without being settled, and is queued again.
 func (r *run) task(ctx context.Context, s *state) {
+	select {
+	case r.working <- struct{}{}:
+	case <-ctx.Done():
+		s.settled = true
+		return
+	}
+	idle := sync.OnceFunc(func() { <-r.working })
+	defer idle()
 	var err error
 	if s.ask {
 		s.restarts, err = r.restarts(ctx, s.task)
@@ -266,7 +293,7 @@ func (r *run) task(ctx context.Context, s *state) {
 	s.begin = time.Since(r.start)
 	r.emit(Event{Kind: TaskStarted, Task: s.task})
 	if err == nil {
-		err = r.apply(ctx, s)
+		err = r.apply(ctx, s, idle)
 	}
 	s.err, s.settled = err, true
 	s.took = time.Since(r.start) - s.begin

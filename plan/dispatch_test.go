@@ -3,7 +3,9 @@
 package plan_test
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,4 +56,46 @@ func TestRunnerFetchesInPlanOrder(t *testing.T) {
 			t.Errorf("a task that fetches nothing began after %s", wait.Begin)
 		}
 	})
+}
+
+// Tasks of all hosts share a limit. One that waits makes room, as it may wait for another.
+func TestRunnerLimitsAllTasks(t *testing.T) {
+	for waits, want := range map[bool]time.Duration{false: 3 * time.Second, true: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			var p plan.Plan
+			for _, host := range []string{"a", "b", "c", "d", "e"} {
+				p.Tasks = append(p.Tasks, task(host+"/1"))
+			}
+			r := plan.Runner{AtOnce: 2, Agent: func(context.Context, string) (plan.Agent, error) { return takesASecond{waits}, nil }}
+			if report, err := r.Run(t.Context(), p); err != nil || report.Took != want {
+				t.Errorf("waiting %t: took %s, want %s: %v", waits, report.Took, want, err)
+			}
+		})
+	}
+}
+
+// 64 tasks for other hosts run at a time, beside the host's own.
+func TestRunnerHasAQueueForOtherHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p plan.Plan
+		for i := range 128 {
+			p.Tasks = append(p.Tasks, plan.Task{Host: "a", For: "b", Phase: strconv.Itoa(i)})
+		}
+		p.Tasks = append(p.Tasks, task("a/own"))
+		r := plan.Runner{Agent: func(context.Context, string) (plan.Agent, error) { return takesASecond{}, nil }}
+		report, err := r.Run(t.Context(), p)
+		if own := report.Tasks[128]; err != nil || report.Took != 2*time.Second || own.Begin != 0 {
+			t.Errorf("took %s, and the host's own task began after %s: %v", report.Took, own.Begin, err)
+		}
+	})
+}
+
+type takesASecond struct{ waits bool }
+
+func (a takesASecond) Apply(_ context.Context, _ step.List, _ bool, each func(step.Event)) error {
+	if a.waits {
+		each(step.Event{State: step.Waiting})
+	}
+	time.Sleep(time.Second)
+	return nil
 }

@@ -128,7 +128,7 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 			tasks[t.seat()] = append(tasks[t.seat()], t.ID())
 		}
 	}
-	before := make(map[seat][]ID, len(tasks))
+	before, needs := make(map[seat][]ID, len(tasks)), p.waitingNeeds(byID)
 	for at, own := range tasks {
 		seen := make(map[ID]bool)
 		var visit func(ID)
@@ -140,7 +140,7 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 			if t := byID[id]; t.seat() != at && p.mayWait(t) {
 				before[at] = append(before[at], id)
 			}
-			for _, n := range byID[id].Needs {
+			for _, n := range needs(id) {
 				visit(n)
 			}
 		}
@@ -149,6 +149,24 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 		}
 	}
 	return before
+}
+
+// waitingNeeds returns a function for those needs of a task that may have to wait for a slot, or need one that may.
+// In an upgrade each host needs the uploads to all others, which do not.
+func (p Plan) waitingNeeds(byID map[ID]Task) (needs func(ID) []ID) {
+	known := make(map[ID][]ID, len(byID))
+	return func(id ID) []ID {
+		found, ok := known[id]
+		if !ok {
+			for _, n := range byID[id].Needs {
+				if len(needs(n)) > 0 || p.mayWait(byID[n]) {
+					found = append(found, n)
+				}
+			}
+			known[id] = found
+		}
+		return found
+	}
 }
 
 // mayWait reports whether a task may have to wait for a slot.

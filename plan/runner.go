@@ -36,7 +36,11 @@ type Runner struct {
 	// PerHost is how many tasks run on one host at a time; 0 means 8. Of the tasks that
 	// fetch large files or images only one runs at a time: otherwise they would share the
 	// bandwidth, and all would end late.
+	// Tasks for other hosts, which are mostly requests to the API, have a limit of their own, 8 times as high.
 	PerHost int
+	// AtOnce is how many tasks work at a time on all hosts; 0 means 512. One that has begun to wait for a
+	// condition no longer counts: it may wait for a task that has not begun.
+	AtOnce int
 	// Check reports what each step would do, and changes nothing. Needs and lanes are
 	// ignored.
 	Check bool
@@ -121,7 +125,8 @@ type run struct {
 	runner  *Runner
 	start   time.Time
 	tasks   map[ID]*state
-	hosts   map[string]*queue
+	queues  map[place]*queue
+	working chan struct{} // has a value for each task that counts for Runner.AtOnce
 	holders holders
 	refused []*LaneError
 	mu      sync.Mutex // one event at a time
@@ -145,7 +150,8 @@ func (r *run) restarts(ctx context.Context, t Task) (bool, error) {
 	return restarts, nil
 }
 
-func (r *run) apply(ctx context.Context, s *state) error {
+// apply executes or checks a task. It calls idle when a step waits.
+func (r *run) apply(ctx context.Context, s *state, idle func()) error {
 	t := s.task
 	agent, err := r.runner.Agent(ctx, t.Host)
 	if err != nil {
@@ -155,6 +161,9 @@ func (r *run) apply(ctx context.Context, s *state) error {
 	each := func(e step.Event) {
 		if !waits(t, e.Index) {
 			s.counts[e.State]++
+		}
+		if e.State == step.Waiting {
+			idle()
 		}
 		if e.State == step.WouldChange || e.State == step.Unknown {
 			s.wouldChange(e)
