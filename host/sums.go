@@ -17,9 +17,9 @@ import (
 	"github.com/muster-project/muster/internal/atomicfile"
 )
 
-// sumsPath is the file that keeps hashes between sessions. A reboot deletes it, so that
-// damage by a power failure is found.
-const sumsPath = "/run/muster/sums.json"
+// SumsPath is the file that keeps hashes between sessions. A reboot deletes it, so that
+// damage by a power failure is found. A script of package pool reads it, too.
+const SumsPath = "/run/muster/sums.json"
 
 // sums caches file hashes: programs have 400 MB, and the largest one is an input of five
 // units. A hash is valid while the fileID of its file is unchanged.
@@ -85,7 +85,7 @@ func (h *Host) Sum(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if known, ok := h.shared().sums.get(h.Path(sumsPath), id); ok {
+	if known, ok := h.shared().sums.get(h.Path(SumsPath), id); ok {
 		return known, nil
 	}
 	digest := sha256.New()
@@ -93,7 +93,7 @@ func (h *Host) Sum(path string) (string, error) {
 		return "", err
 	}
 	sum := hex.EncodeToString(digest.Sum(nil))
-	h.shared().sums.put(h.Path(sumsPath), id, sum)
+	h.shared().sums.put(h.Path(SumsPath), id, sum)
 	return sum, nil
 }
 
@@ -106,7 +106,7 @@ func (h *Host) NoteSum(path, sum string) error {
 	defer f.Close()
 	id, err := idOf(f)
 	if err == nil {
-		h.shared().sums.put(h.Path(sumsPath), id, sum)
+		h.shared().sums.put(h.Path(SumsPath), id, sum)
 	}
 	return err
 }

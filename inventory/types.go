@@ -59,6 +59,8 @@ type Inventory struct {
 	Settings           Settings
 	Addons             []Addon // sorted by name
 	Hosts              []Host
+
+	index *index // see Indexed
 }
 
 // Network is the cluster's address plan. Pods and Services hold one prefix, or
@@ -201,6 +203,9 @@ type SSH struct {
 
 // WithRole returns the hosts that have the role, sorted by name.
 func (i Inventory) WithRole(r Role) []Host {
+	if i.indexed() {
+		return slices.Clone(i.index.byRole[r])
+	}
 	var hosts []Host
 	for _, h := range i.Hosts {
 		if h.Has(r) {
@@ -213,6 +218,12 @@ func (i Inventory) WithRole(r Role) []Host {
 
 // Host returns the host with the name, and whether there is one.
 func (i Inventory) Host(name string) (Host, bool) {
+	if i.indexed() {
+		if n, ok := i.index.byName[name]; ok {
+			return i.Hosts[n], true
+		}
+		return Host{}, false
+	}
 	for _, h := range i.Hosts {
 		if h.Name == name {
 			return h, true

@@ -58,10 +58,20 @@ func (p *Pool) askControlPlane(ctx context.Context, except string, r protocol.Re
 	return nil, errors.Join(errs...)
 }
 
+// maxAsking is how many requests of other hosts a control plane gets at a time. Its muster-node refuses more than
+// 256 calls, and its own tasks need some.
+const maxAsking = 128
+
 func (p *Pool) askHost(ctx context.Context, name string, r protocol.Request) ([]byte, error) {
 	c, err := p.Host(ctx, name)
 	if err != nil {
 		return nil, err
+	}
+	select {
+	case c.asking <- struct{}{}:
+		defer func() { <-c.asking }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
 	}
 	answer, err := ask[protocol.Data](ctx, c, answerTimeout, r)
 	return answer.Data, err
@@ -70,7 +80,7 @@ func (p *Pool) askHost(ctx context.Context, name string, r protocol.Request) ([]
 // controlPlanes returns the names of all control planes, Signer first.
 func (p *Pool) controlPlanes() []string {
 	var names []string
-	for _, h := range p.Inventory.WithRole(inventory.ControlPlane) {
+	for _, h := range p.listed().WithRole(inventory.ControlPlane) {
 		names = append(names, h.Name)
 	}
 	slices.SortStableFunc(names, func(a, b string) int {

@@ -31,6 +31,8 @@ type Conn struct {
 	allowed allowances
 	feeding atomic.Int32 // blobs that this computer is sending to the host
 
+	asking chan struct{} // has a value for each call of askHost
+
 	mu        sync.Mutex
 	listeners map[int]func() // see hears
 	next      int
@@ -40,7 +42,7 @@ const nodePath = templates.BinDir + "/muster-node"
 
 // open uploads muster-node to a host if necessary, and starts it.
 func (p *Pool) open(ctx context.Context, name string, link *ssh.Conn, found node) (*Conn, error) {
-	c := &Conn{pool: p, name: name, ssh: link}
+	c := &Conn{pool: p, name: name, ssh: link, asking: make(chan struct{}, maxAsking)}
 	var err error
 	if s := p.nodes.Load(); s != nil && found.file.Name != "" && !found.installed() {
 		err = s.install(ctx, c, found)

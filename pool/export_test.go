@@ -10,3 +10,5 @@ var Watch = watch
 
 // Sent returns how many bytes this computer has sent to hosts.
 func (p *Pool) Sent() int64 { return p.Transfers().Sent }
+
+const SumScript = sumScript

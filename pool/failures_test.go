@@ -57,7 +57,7 @@ func TestErrorsOfSeveralHosts(t *testing.T) {
 			t.Errorf("%s: %v: %v", what, hosts, err)
 		}
 		for _, line := range f.machines["cp-1"].Commands() {
-			if !strings.HasPrefix(line, "sha256sum ") && !strings.HasSuffix(line, "/muster-node serve") {
+			if !strings.Contains(line, " muster-sum ") && !strings.HasSuffix(line, "/muster-node serve") {
 				t.Errorf("%s: cp-1 was asked for %q", what, line)
 			}
 		}

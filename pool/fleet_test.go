@@ -143,8 +143,12 @@ func (m *machine) put(t testing.TB, path, content string) {
 
 // exec is the machine's shell. It knows what muster asks for and nothing else.
 func (m *machine) exec(c sshtest.Call) int {
-	switch c.Line {
-	case "sha256sum /opt/muster/bin/muster-node":
+	line := c.Line
+	if strings.Contains(line, " muster-sum /opt/muster/bin/muster-node ") {
+		line = "muster-sum"
+	}
+	switch line {
+	case "muster-sum":
 		if m.nodeSum == "" {
 			return 1
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/bundle"
+	api "github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
 )
@@ -50,8 +51,14 @@ func (p *Pool) lookForNode(ctx context.Context, name string) (node, error) {
 	})
 }
 
+// sumScript prints the SHA-256 of a file: the one that muster-node has noted for the file as it is now, or else that
+// of its content. Arguments: the file, and host.SumsPath.
+const sumScript = `id=$(stat -c '%d %i %s %.9Y %.9Z' -- "$1" 2> /dev/null | tr -d .,)
+known=$(grep -o "[{,].$id.:.[0-9a-f]*" "$2" 2> /dev/null | tail -c 65)
+if [ ${#known} = 64 ]; then echo "$known  $1"; else sha256sum "$1"; fi`
+
 func (p *Pool) compareNode(ctx context.Context, name string) (node, error) {
-	out, err := p.Run(ctx, name, "sha256sum", nodePath)
+	out, err := p.Run(ctx, name, "sh", "-c", sumScript, "muster-sum", nodePath, api.SumsPath)
 	var sudo *ssh.SudoError
 	var exit *remote.ExitError
 	sum, _, _ := strings.Cut(string(out), " ")

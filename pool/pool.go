@@ -65,6 +65,9 @@ type Pool struct {
 	hosts map[string]*host
 	gate  chan struct{}
 
+	index   sync.Once
+	indexed inventory.Inventory // see listed
+
 	ledger  ledger
 	sharing atomic.Pointer[sharing] // during a run; see Share
 	nodes   atomic.Pointer[swarm]   // during Connect; see shareNode
@@ -93,6 +96,12 @@ func (p *Pool) host(name string) *host {
 	return p.hosts[name]
 }
 
+// listed returns the inventory, with an index.
+func (p *Pool) listed() *inventory.Inventory {
+	p.index.Do(func() { p.indexed = p.Inventory.Indexed() })
+	return &p.indexed
+}
+
 func (p *Pool) atOnce() int {
 	if p.AtOnce > 0 {
 		return p.AtOnce
@@ -114,7 +123,7 @@ func (p *Pool) enter(ctx context.Context) (leave func(), err error) {
 // host.
 func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 	return p.host(name).link.get(ctx, func() (*ssh.Conn, error) {
-		target, ok := p.Inventory.Host(name)
+		target, ok := p.listed().Host(name)
 		if !ok {
 			return nil, fmt.Errorf("the inventory has no host %s", name)
 		}
@@ -146,6 +155,9 @@ func (p *Pool) Host(ctx context.Context, name string) (*Conn, error) {
 		found, err := p.lookForNode(ctx, name)
 		if err != nil {
 			return nil, err
+		}
+		if found.installed() { // no upload shares the link with others
+			return p.open(ctx, name, link, found)
 		}
 		leave, err := p.enter(ctx)
 		if err != nil {
@@ -280,10 +292,10 @@ func (p *Pool) factsOf(ctx context.Context, name string) (facts.Facts, error) {
 // otherMembers returns the peer ports of the other members of etcd, if the host has one.
 func (p *Pool) otherMembers(name string) []protocol.Port {
 	var ports []protocol.Port
-	if h, ok := p.Inventory.Host(name); !ok || !h.Has(inventory.Etcd) {
+	if h, ok := p.listed().Host(name); !ok || !h.Has(inventory.Etcd) {
 		return nil
 	}
-	for _, h := range p.Inventory.WithRole(inventory.Etcd) {
+	for _, h := range p.listed().WithRole(inventory.Etcd) {
 		if h.Name != name {
 			ports = append(ports, protocol.Port{Network: "tcp", At: netip.AddrPortFrom(h.Address, services.EtcdPeerPort)})
 		}

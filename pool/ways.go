@@ -62,7 +62,7 @@ func keys[V any](m map[string]V) []string {
 
 // ports returns the addresses and ports of a way: one for each address family of the host.
 func (p *Pool) ports(w facts.Way) []protocol.Port {
-	h, ok := p.Inventory.Host(w.To)
+	h, ok := p.listed().Host(w.To)
 	if !ok {
 		return nil
 	}

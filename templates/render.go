@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path"
 	"strings"
+	"sync"
 	"text/template"
 	"unicode"
 	"unicode/utf8"
@@ -18,17 +18,20 @@ import (
 //go:embed files/*.tmpl
 var files embed.FS
 
+// parsed returns all templates. A plan for a thousand hosts renders each a thousand times.
+var parsed = sync.OnceValues(func() (*template.Template, error) {
+	return template.New("").Option("missingkey=error").Funcs(template.FuncMap{"quote": quote, "arg": systemdArg}).ParseFS(files, "files/*.tmpl")
+})
+
 // render executes one embedded template. in must be a struct, as text/template then
 // returns an error for unknown fields.
 func render[T any](name string, in T) ([]byte, error) {
-	t, err := template.New(name).Option("missingkey=error").Funcs(template.FuncMap{
-		"quote": quote, "arg": systemdArg,
-	}).ParseFS(files, path.Join("files", name), "files/parts.tmpl")
+	t, err := parsed()
 	if err != nil {
 		return nil, fmt.Errorf("parse template %s: %w", name, err)
 	}
 	var out bytes.Buffer
-	if err := t.Execute(&out, in); err != nil {
+	if err := t.ExecuteTemplate(&out, name, in); err != nil {
 		return nil, fmt.Errorf("render %s: %w", name, err)
 	}
 	return out.Bytes(), nil

@@ -83,7 +83,7 @@ func fitHost(address string) facts.Facts {
 // exec is the machine's shell.
 func (n *fakeNode) exec(c sshtest.Call) int {
 	switch {
-	case strings.HasPrefix(c.Line, "sha256sum "):
+	case strings.Contains(c.Line, " muster-sum "):
 		fmt.Fprintf(c.Stdout, "%s  /opt/muster/bin/muster-node\n", n.nodeSum)
 		return 0
 	case strings.HasSuffix(c.Line, "/muster-node serve"):

@@ -179,7 +179,7 @@ func envsubst(ts *testscript.TestScript, _ bool, args []string) {
 // and what muster-node it has.
 func looked(ts *testscript.TestScript, _ bool, _ []string) {
 	for _, line := range (*ts.Value(machine{}).(**sshtest.Server)).Commands() {
-		if line != "sha256sum /opt/muster/bin/muster-node" && line != "uname -m" {
+		if !strings.Contains(line, " muster-sum ") && line != "uname -m" {
 			ts.Fatalf("the machine was asked for %q", line)
 		}
 	}

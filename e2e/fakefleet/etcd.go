@@ -189,6 +189,7 @@ func (m *Machine) musterEtcd(args []string) (any, error) {
 		return answer, nil
 	case args[0] == "remove" && named >= 0:
 		f.members = slices.DeleteFunc(f.members, func(e *member) bool { return e.on.Name == members[named].Name })
+		m.lane.spared = false
 		m.checkQuorum(true)
 		f.settle(m)
 		return etcd.Change{}, nil

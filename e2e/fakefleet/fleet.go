@@ -99,7 +99,6 @@ type Counts struct {
 	Received, Sent int64 // bytes of SSH, as the hosts see them
 	Commands       int   // over SSH
 	Starts         int   // of services, by muster
-	Hashes         int   // of programs, by sha256sum
 	APIWrites      int   // by muster
 }
 

@@ -79,7 +79,7 @@ func split(line string) []string {
 func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]byte, error) {
 	program, known := map[string]steptest.Program{
 		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.etcdctl, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
-		"sh": p.upload, "sha256sum": p.sha256sum, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
+		"sh": p.sh, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
 		"kubernetes": checkSettings, "journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "true": prints(""),
 	}[path.Base(argv[0])]
 	if !known || path.IsAbs(argv[0]) && p.read(argv[0]) == "" {
@@ -122,15 +122,16 @@ func (p *process) cat(_ context.Context, _ io.Reader, argv []string) (string, er
 	return "", steptest.ExitError(1)
 }
 
-func (p *process) sha256sum(ctx context.Context, _ io.Reader, argv []string) (string, error) {
-	content, err := p.cat(ctx, nil, argv)
-	if err != nil {
-		return "", err
+// sh knows muster's scripts by their names.
+func (p *process) sh(ctx context.Context, stdin io.Reader, argv []string) (string, error) {
+	switch argv[min(3, len(argv)-1)] {
+	case "muster-sum":
+		content, err := p.cat(ctx, nil, argv[:5])
+		return fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(content)), argv[4]), err
+	case "muster-upload", "muster-download":
+		return p.upload(ctx, stdin, argv)
 	}
-	return fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(content)), argv[1]), p.locked(func() error {
-		p.fleet.counts.Hashes++
-		return nil
-	})
+	return "", fmt.Errorf("a fake host has no shell: %w", fs.ErrNotExist)
 }
 
 // upload is the script of ssh.Conn.Upload or Download, whose arguments end with the path, the mode, the size and the sum.
@@ -138,8 +139,6 @@ func (p *process) upload(ctx context.Context, stdin io.Reader, argv []string) (s
 	content, err := io.ReadAll(stdin)
 	if slices.Contains(argv, "muster-download") && err == nil {
 		content, err = p.curl(ctx, string(content))
-	} else if !slices.Contains(argv, "muster-upload") {
-		return "", fmt.Errorf("a fake host has no shell: %w", fs.ErrNotExist)
 	}
 	if sum := fmt.Sprintf("%x", sha256.Sum256(content)); err != nil || sum != argv[len(argv)-1] {
 		return sum, steptest.ExitError(65)
@@ -228,7 +227,14 @@ func (p *process) etcdctl(_ context.Context, _ io.Reader, argv []string) (string
 		return slices.Contains([]string{"--config", templates.EtcdConfigPath, "-o", "json"}, arg)
 	})
 	var report any
-	if err := p.locked(func() (err error) { report, err = p.musterEtcd(args); return err }); err != nil {
+	err := p.locked(func() (err error) {
+		if up, all := p.fleet.voters(); args[0] == "members" && argv[1] == "--config" { // the operator has no such argument
+			p.lane.spared = up-1 > all/2
+		}
+		report, err = p.musterEtcd(args)
+		return err
+	})
+	if err != nil {
 		return "", err
 	}
 	text, err := json.Marshal(report)

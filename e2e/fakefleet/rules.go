@@ -32,9 +32,9 @@ func (f failer) Errorf(format string, args ...any) { f.violate(format, args...) 
 func (f failer) Fatalf(format string, args ...any) { f.violate(format, args...) }
 
 // checkQuorum is called after muster has changed members on the machine. A single member cannot be
-// restarted otherwise.
+// restarted otherwise, and muster cannot know of one that fails between its question and the restart.
 func (m *Machine) checkQuorum(had bool) {
-	if up, all := m.fleet.voters(); had && all > 1 && !m.fleet.quorum() {
+	if up, all := m.fleet.voters(); had && all > 1 && !m.lane.spared && !m.fleet.quorum() {
 		m.fleet.violate("quorum: muster has left %d of %d members of etcd, on %s", up, all, m.Name)
 	}
 }
@@ -45,6 +45,7 @@ type laneState struct {
 	// excused is set if it has not served when muster connected, or was turned off since. muster may repair
 	// any number of these at a time.
 	excused bool
+	spared  bool // the agent has last found a quorum without the machine's member
 }
 
 // serves reports whether the machine is a node that is Ready, and all its services work.

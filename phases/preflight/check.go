@@ -55,6 +55,7 @@ type check struct {
 // host.
 func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string) []Finding {
 	var findings []Finding
+	inv = inv.Indexed()
 	names := hostNames(inv, all)
 	median, same := MedianOffset(all), machines(inv, all)
 	for _, h := range inv.Hosts {

@@ -38,7 +38,7 @@ func newVerifier(h hop, logf func(string, ...any)) (*verifier, error) {
 		return v, nil
 	}
 	var err error
-	v.known, err = readKnown(h.knownHosts)
+	v.known, err = readKnown(h.knownHosts, v.names())
 	return v, err
 }
 
@@ -230,7 +230,7 @@ func (v *verifier) accept(key xssh.PublicKey) error {
 	err := change(file, func(f *os.File) error {
 		again := &verifier{hop: v.hop}
 		var err error
-		if again.known, err = readKnown(v.hop.knownHosts); err != nil {
+		if again.known, err = readKnown(v.hop.knownHosts, v.names()); err != nil {
 			return err
 		}
 		if known = again.find(key); !errors.Is(known, errNotKnown) {

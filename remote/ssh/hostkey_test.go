@@ -38,7 +38,7 @@ func TestNamesInKnownHosts(t *testing.T) {
 				t.Fatal(err)
 			}
 			var err error
-			if v.known, err = readKnown([]string{file}); err != nil {
+			if v.known, err = readKnown([]string{file}, v.names()); err != nil {
 				t.Fatal(err)
 			}
 			if found := v.find(key) == nil; found != want {

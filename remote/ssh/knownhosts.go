@@ -41,8 +41,27 @@ func (r record) place() string { return fmt.Sprintf("%s:%d", r.file, r.line) }
 
 func (r record) holds(key xssh.PublicKey) bool { return bytes.Equal(r.key.Marshal(), key.Marshal()) }
 
-// readKnown reads all files that exist.
-func readKnown(files []string) ([]record, error) {
+// mayName reports whether a line of known_hosts may be about one of the names. It is a hundred times as fast as
+// parsing the line's key, which a thousand hosts would each do for a thousand lines.
+func mayName(line []byte, names []string) bool {
+	end := bytes.IndexAny(line, " \t")
+	if end <= 0 || line[0] == '@' {
+		return true
+	}
+	hosts := line[:end]
+	if line[0] == '|' && !bytes.ContainsRune(hosts, ',') {
+		return slices.ContainsFunc(names, func(name string) bool { return hashed(string(hosts), strings.ToLower(name)) })
+	}
+	for pattern := range bytes.SplitSeq(hosts, []byte(",")) {
+		if bytes.ContainsAny(pattern, "*?|") || slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(string(pattern), name) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// readKnown reads the records that may be about one of the names, from all files that exist.
+func readKnown(files, names []string) ([]record, error) {
 	var all []record
 	for _, file := range files {
 		data, err := os.ReadFile(file)
@@ -54,7 +73,9 @@ func readKnown(files []string) ([]record, error) {
 		}
 		number := 0
 		for line := range bytes.Lines(data) {
-			number++
+			if number++; !mayName(line, names) {
+				continue
+			}
 			marker, hosts, key, _, _, err := xssh.ParseKnownHosts(line)
 			if err == nil {
 				all = append(all, record{marker, hosts, key, file, number})
