@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/all"
+	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/sample"
@@ -60,7 +61,9 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 			return plan.Plan{}, err
 		}
 	}
-	p, err := g.plan(c, s)
+	indexed := *c
+	indexed.Inventory = c.Inventory.Indexed()
+	p, err := g.plan(&indexed, s)
 	if len(p.Tasks) > 0 {
 		p.Goal = goalName(c.Inventory, s, g, p)
 	}
@@ -144,7 +147,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(g.Hosts) > 0 {
 		p = all.Join(whole, p, hosts)
 	}
-	p = p.Only(func(t plan.Task) bool { return g.Phase == "" || t.Phase == g.Phase })
+	p = kubelet.AnnounceTogether(whole, p.Only(func(t plan.Task) bool { return g.Phase == "" || t.Phase == g.Phase }))
 	if order != nil {
 		p = order.Order(whole, p)
 	}

@@ -169,17 +169,12 @@ type metadata struct {
 // certificate, beside the name of its node. Each host's entry has a field manager of its own, so that
 // joining one does not touch the others'.
 func announce(c phases.Cluster, h inventory.Host) (step.Object, error) {
-	var addresses []string
-	for _, a := range h.Addresses() {
-		addresses = append(addresses, a.String())
-	}
-	addresses = append(addresses, h.Names...)
 	doc, err := yaml.Marshal(object{
-		APIVersion: "v1", Kind: "ConfigMap", Metadata: metadata{Name: "muster-hosts", Namespace: "kube-system"},
-		Data: map[string]string{h.Name: strings.Join(addresses, ",")}, // the form that agent/approver.Check reads
+		APIVersion: "v1", Kind: "ConfigMap", Metadata: metadata{Name: hostsMap, Namespace: "kube-system"},
+		Data: map[string]string{h.Name: entry(h)},
 	})
 	return step.Object{
-		As: c.AsAdmin(), Path: "/api/v1/namespaces/kube-system/configmaps", Name: "muster-hosts",
+		As: c.AsAdmin(), Path: configMaps, Name: hostsMap,
 		YAML: string(doc), Manager: step.FieldManager + "-" + h.Name,
 	}, err
 }

@@ -80,6 +80,7 @@ var kinds = map[string]reflect.Type{
 	"superseded":       reflect.TypeFor[Superseded](),
 	"sysctl":           reflect.TypeFor[Sysctl](),
 	"sysctls":          reflect.TypeFor[Sysctls](),
+	"entries":          reflect.TypeFor[Entries](),
 	"taints":           reflect.TypeFor[Taints](),
 	"tls-secret":       reflect.TypeFor[TLSSecret](),
 	"together":         reflect.TypeFor[Together](),

@@ -86,7 +86,7 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 		return ReasonOther, true
 	case AddonObjects, AddonPruned, AddonsOff, AddonClaim, Retired:
 		return ReasonAddons, true
-	case Undo, MemberAbsent, MemberAlone, NodeAbsent:
+	case Undo, Entries, MemberAbsent, MemberAlone, NodeAbsent:
 		return ReasonMembers, true
 	case Install:
 		if isThere(h, s.Path) && !strings.HasPrefix(s.Path, templates.ReleasesDir+"/") { // where the path names the content

@@ -39,6 +39,16 @@ func apiSamples() []sample {
 			silence: silentAPI,
 		},
 		{
+			kind: "entries",
+			make: func(world) step.Step {
+				return step.Entries{As: admin, Path: configMaps, Name: "muster-hosts", Data: map[string]string{"w-1": "10.0.0.21", "w-2": "10.0.0.22"}}
+			},
+			corrupt: map[string]func(world){
+				"value": func(w world) { w.API.Set(configMaps+"/muster-hosts", "10.0.0.66", "data", "w-1") },
+			},
+			silence: silentAPI,
+		},
+		{
 			kind: "manifest",
 			make: func(w world) step.Step {
 				w.API.Put("/apis/example.org/v1", `{"resources": [{"name": "nets/status", "kind": "Net", "namespaced": true}, {"name": "nets", "kind": "Net", "namespaced": true}]}`)
