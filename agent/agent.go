@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/host"
@@ -39,6 +40,7 @@ type Agent struct {
 	// Wrap returns the handler of the calls of Serve; nil is the agent itself.
 	Wrap func(protocol.Handler) protocol.Handler
 
+	clock   atomic.Pointer[reading] // nil before the facts are read
 	held    lockState
 	removed remover // of the current step of a reset
 	try     try
@@ -55,6 +57,7 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpHello:
 		return w.Value(protocol.Hello{Protocol: protocol.Version, Version: a.Version, Root: os.Geteuid() == 0})
 	case protocol.OpFacts:
+		a.clock.Store(&reading{a.Host.Now(), time.Now()})
 		return w.Value(a.facts(ctx, r.Ports))
 	case protocol.OpListen:
 		return listen(ctx, r, w)
@@ -219,6 +222,9 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if c, ok := s.(step.Condition); ok {
 		return e.await(ctx, c)
 	}
+	if err := e.agent.steadyFor(s); err != nil {
+		return e.fail(ctx, s, err)
+	}
 	done, err := s.Done(ctx, e.host())
 	if u, undoes := s.(step.Undo); undoes && err == nil {
 		return e.undo(ctx, u, done)
@@ -234,6 +240,9 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	}
 	if err := e.report(s, step.Started, nil); err != nil {
 		return err
+	}
+	if err := e.agent.steadyFor(s); err != nil { // the report may have taken long
+		return e.fail(ctx, s, err)
 	}
 	if err := e.agent.Journal.Intend(ctx, e.agent.Host, e.agent.kernel(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))

@@ -23,6 +23,9 @@ func (a *Agent) sign(r protocol.Request) ([]byte, error) {
 	if r.Certificate == nil {
 		return nil, errors.New("sign: no request")
 	}
+	if err := a.steadyClock(); err != nil {
+		return nil, err
+	}
 	return renewal.Sign(a.Host, *r.Certificate, r.Data)
 }
 

@@ -62,6 +62,7 @@ func (p planner) servers() []plan.Stage {
 // clients use those meanwhile. The only API server holds the requests while etcd is replaced.
 func (p planner) server(h inventory.Host, checks step.List) plan.Stage {
 	member, api := p.task(h.Name, "etcd", ""), p.task(h.Name, "control-plane", "")
+	member.Steps = only(member.Steps, func(s step.Step) bool { _, is := s.(step.QuorumWithout); return !is }) // checks has that
 	memberPod, apiPod := staticPod(facts.Etcd, services.Etcd()), staticPod(inventory.APIServer, services.APIServer())
 	s := plan.Stage{Gate: own(h.Name, "server", p.ready())}
 	events := p.task(h.Name, "control-plane", "events") // of large clusters

@@ -5,11 +5,14 @@ package all
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
 )
 
 // UndoPhase is the name of the phase of all tasks of an undo.
@@ -44,6 +47,9 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 	api = plan.Task{Host: h.Name, Phase: UndoPhase, Part: "objects"}
 	var rollouts step.List
 	for _, t := range targets {
+		if t.Kind == step.TargetUnit && strings.HasPrefix(t.Name, templates.EtcdService) {
+			own.Steps = append(own.Steps, etcd.Spared(c, h)...)
+		}
 		if t.Kind != step.TargetObject {
 			own.Steps = append(own.Steps, step.Revert{Runs: runs, Target: t})
 			continue

@@ -163,7 +163,16 @@ func member(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if returns(c, h) {
 		steps = append(steps, command("rejoin"))
 	}
-	return append(steps, run(c, h), Healthy()), nil
+	return append(append(steps, Spared(c, h)...), run(c, h), Healthy()), nil
+}
+
+// Spared returns the step that waits until the others have a quorum, before a member that works is restarted. The
+// lane does not know of a member that has failed since its own turn, or since the run began.
+func Spared(c phases.Cluster, h inventory.Host) step.List {
+	if !c.Facts[h.Name].Member || slices.Contains(c.Down, h.Name) || len(c.WithRole(inventory.Etcd)) < 3 {
+		return nil
+	}
+	return step.List{step.QuorumWithout{Member: h.Name, Before: services.Etcd().Step(), Timeout: 3 * time.Minute}}
 }
 
 // run returns the step that starts or restarts a member. Requests to the API server of the same

@@ -86,7 +86,11 @@ func (g Change) restart(c phases.Cluster, h inventory.Host, programs phases.Prog
 		prepare.Argv = append(prepare.Argv, g.Downgrade)
 		t.Steps = step.List{prepare}
 	}
-	t.Steps = append(append(t.Steps, programs.Use...), run(c, h), Healthy())
+	t.Steps = append(t.Steps, programs.Use...)
+	if !slices.Contains(g.Down, h.Name) {
+		t.Steps = append(t.Steps, Spared(c, h)...)
+	}
+	t.Steps = append(t.Steps, run(c, h), Healthy())
 	if c.Facts[h.Name].Serves && !slices.Contains(g.Down, h.Name) {
 		t.Steps = append(t.Steps, step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
 	}

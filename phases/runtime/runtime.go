@@ -70,13 +70,14 @@ var probes = map[string]string{
 func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 	modules, settings := templates.Modules{NoIPVS: !c.Network.UsesIPVS(), Backend: c.Network.Backend}, c.Sysctl()
 	settings.Own = c.Settings.SysctlOf(h)
-	steps, err := phases.Files(
+	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.ModulesLoadPath, Template: modules},
 		phases.PathAndTemplate{Path: templates.SysctlPath, Template: settings},
 	)
 	if err != nil {
 		return nil, err
 	}
+	var steps step.List
 	for _, m := range modules.List() {
 		if probe, ok := probes[m.Name]; ok {
 			steps = append(steps, step.Module{Name: m.Name, Probe: probe})
@@ -85,7 +86,8 @@ func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 	for _, s := range settings.Settings() {
 		steps = append(steps, step.Sysctl{Key: s.Key, Value: s.Value, Optional: s.Optional})
 	}
-	return append(steps, step.Sysctls{Values: settings.Others()}), nil
+	// The files come last: a boot applies them, and the journal could then not record the former values.
+	return append(append(steps, step.Sysctls{Values: settings.Others()}), files...), nil
 }
 
 // containerdUnit has the proxy for images. The cluster's own networks and names

@@ -15,7 +15,9 @@ import (
 // QuorumWithout waits until etcd keeps its quorum while one member is down. One or two members never
 // do, so with these it does not wait.
 type QuorumWithout struct {
-	Member  string
+	Member string
+	// Before is the unit of the member, if the condition is only about its restart: it holds if that is not due.
+	Before  Unit `json:",omitzero"`
 	Timeout time.Duration
 }
 
@@ -31,6 +33,11 @@ func (q QuorumWithout) Do(context.Context, *host.Host) error { return never(q) }
 // Done lists the members once. The error names those that do not work.
 func (q QuorumWithout) Done(ctx context.Context, h *host.Host) (bool, error) {
 	const enough = 3 // members, to do without one
+	if q.Before.Name != "" {
+		if restarts, err := q.Before.Restarts(ctx, h, nil); err != nil || !restarts {
+			return err == nil, err
+		}
+	}
 	all, err := members(ctx, h)
 	if err != nil {
 		return false, err
