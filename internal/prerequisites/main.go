@@ -29,6 +29,8 @@ func group(name string) ([]string, bool) {
 		return []string{"bird2", "pebble"}, true
 	case "browser": // make browser
 		return []string{"chromium", "fonts-dejavu-core"}, true
+	case "ansible": // make bench, which compares with it
+		return []string{"ansible-core"}, true
 	case "trace": // make bench, which counts system calls
 		return []string{"strace"}, true
 	case "containers": // make shim-conformance, whose images are busybox and whose tests look into processes
@@ -42,7 +44,7 @@ func main() {
 	for _, name := range os.Args[1:] {
 		more, ok := group(name)
 		if !ok {
-			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want arm64, browser, containers, emulator, scenarios, trace or unit\n", name)
+			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, trace or unit\n", name)
 			os.Exit(1)
 		}
 		all = append(all, more...)

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command fleet measures muster beside ansible-core on 10, 100 and 1,000 fake hosts (package
+// fakefleet), over SSH on the loopback address with several latencies.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/muster-project/muster/e2e/bench/document"
+	"github.com/muster-project/muster/e2e/program"
+)
+
+func main() { os.Exit(program.Main("fleet", run)) }
+
+type options struct {
+	hosts     []int
+	latencies []time.Duration
+	ansible   int // most hosts
+	muster    string
+	dir       string
+	out       string
+	log       io.Writer
+}
+
+func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) {
+	o := options{log: errOut}
+	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
+	flags.SetOutput(errOut)
+	flags.IntSliceVar(&o.hosts, "hosts", []int{10, 100, 1000}, "sizes of the fleets, at least 3")
+	flags.DurationSliceVar(&o.latencies, "latencies", []time.Duration{0, 20 * time.Millisecond, 100 * time.Millisecond}, "round-trip times")
+	flags.IntVar(&o.ansible, "ansible", 100, "size of the largest fleet on which ansible runs")
+	flags.StringVar(&o.muster, "muster", "", "the `program`; empty builds ./cmd/muster")
+	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	if err := flags.Parse(args); errors.Is(err, pflag.ErrHelp) {
+		return flag.ErrHelp
+	} else if err != nil {
+		return err
+	}
+	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 {
+		return fmt.Errorf("%w: install Debian's package ansible-core, or add --ansible 0", err)
+	}
+	where, err := document.Here(ctx)
+	if err != nil {
+		return err
+	}
+	if o.dir, err = os.MkdirTemp(o.dir, "fleet-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(o.dir)
+	if o.muster == "" {
+		o.muster = filepath.Join(o.dir, "muster")
+		if _, err := program.Output(exec.CommandContext(ctx, "go", "build", "-o", o.muster, "./cmd/muster")); err != nil {
+			return err
+		}
+	}
+	var r results
+	if r.bundles, err = o.bundlesSent(ctx); err != nil {
+		return fmt.Errorf("install %d hosts: %w", sharingHosts, err)
+	}
+	for _, hosts := range o.hosts {
+		rows, err := o.measure(ctx, hosts)
+		if err != nil {
+			return fmt.Errorf("%d hosts: %w", hosts, err)
+		}
+		r.rows = append(r.rows, rows...)
+	}
+	return document.Section{Name: "fleet", By: "e2e/bench/fleet"}.Publish(out, o.out, r.render(where))
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/remote/sshtest"
+)
+
+// The commands that are measured.
+const (
+	install = "first apply"
+	check   = "check"
+	preview = "plan"
+	repeat  = "second apply"
+)
+
+// row is a command on a fleet.
+type row struct {
+	hosts           int
+	latency         time.Duration
+	command         string
+	muster, ansible cost // that of ansible is zero if it has not run
+}
+
+// cost is what one run of a program has taken.
+type cost struct {
+	wall, cpu time.Duration
+	memory    int64 // peak of its process, in bytes
+	traffic   int64 // bytes of SSH in both directions, of all hosts
+	writes    int   // files, starts of services and writes to the API, of all hosts
+}
+
+// start starts a fleet with three control planes. stop ends it, and deletes its files.
+func (o options) start(hosts int) (f *fakefleet.Fleet, stop func(), err error) {
+	dir := filepath.Join(o.dir, fmt.Sprint(hosts))
+	shell := sshtest.Shell("PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME="+dir, "LANG=C.UTF-8")
+	f, err = fakefleet.Start(fakefleet.Options{Dir: dir, ControlPlanes: 3, Workers: hosts - 3, Foreign: shell})
+	return f, func() { _ = errors.Join(f.Close(), os.RemoveAll(dir)) }, err // the directory above is deleted at the end
+}
+
+// measure installs a cluster, and runs all commands on it.
+func (o options) measure(ctx context.Context, hosts int) ([]row, error) {
+	f, stop, err := o.start(hosts)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	first := row{hosts: hosts, command: install}
+	if first.muster, _, err = o.run(f, o.command(ctx, f, "apply")); err != nil {
+		return nil, err
+	}
+	rows := []row{first}
+	for _, latency := range o.latencies {
+		f.SetLatency(latency)
+		facts, files, err := o.runAnsible(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range []row{{command: check, ansible: facts}, {command: preview, ansible: files}, {command: repeat, ansible: files}} {
+			r.hosts, r.latency = hosts, latency
+			if r.muster, _, err = o.run(f, o.command(ctx, f, strings.TrimPrefix(r.command, "second "))); err != nil {
+				return nil, err
+			}
+			rows = append(rows, r)
+		}
+	}
+	if broken := f.Violations(); len(broken) > 0 {
+		return nil, errors.New(strings.Join(broken, "; "))
+	}
+	return rows, nil
+}
+
+func (o options) command(ctx context.Context, f *fakefleet.Fleet, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, o.muster, args...)
+	cmd.Env = append(os.Environ(), f.Env()...)
+	return cmd
+}
+
+// run measures a program, and returns its standard output.
+func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err error) {
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	before, begun := f.Counts(), time.Now()
+	if err := cmd.Start(); err != nil {
+		return c, nil, err
+	}
+	ended := make(chan error)
+	go func() { ended <- cmd.Wait() }()
+	for running := true; running; {
+		c.memory = max(c.memory, peakMemory(cmd.Process.Pid))
+		select {
+		case err = <-ended:
+			running = false
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	if err != nil {
+		text := stdout.String() + stderr.String()
+		return c, nil, fmt.Errorf("%s: %w\n%s", cmd, err, text[max(0, len(text)-2000):])
+	}
+	c.wall, c.cpu = time.Since(begun), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	now := f.Counts()
+	written, err := f.Written(begun)
+	c.traffic = now.Received + now.Sent - before.Received - before.Sent
+	c.writes = len(written) + now.Starts + now.APIWrites - before.Starts - before.APIWrites
+	fmt.Fprintf(o.log, "%d hosts, %s %s: %.1f s, %.1f s of CPU, %d MB, %d writes\n",
+		len(f.Machines), filepath.Base(cmd.Path), filepath.Base(cmd.Args[1]), c.wall.Seconds(), c.cpu.Seconds(), c.memory/1e6, c.writes)
+	return c, stdout.Bytes(), err
+}
+
+// peakMemory returns the most bytes that a process has had resident, or 0 if it has ended. ru_maxrss of
+// getrusage(2) would include the memory of this process, which it had before execve.
+func peakMemory(pid int) int64 {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, line, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	_, _ = fmt.Sscan(line, &kib)
+	return kib << 10
+}
+
+const sharingHosts = 50
+
+// bundlesSent installs a cluster, and returns how many bundles the operator has sent.
+func (o options) bundlesSent(ctx context.Context) (float64, error) {
+	f, stop, err := o.start(sharingHosts)
+	if err != nil {
+		return 0, err
+	}
+	defer stop()
+	if err := f.Describe(fakefleet.Shape{ControlPlanes: 3, Workers: sharingHosts - 3, Padding: 100 << 10}); err != nil {
+		return 0, err
+	}
+	_, out, err := o.run(f, o.command(ctx, f, "apply", "-o", "json"))
+	if err != nil {
+		return 0, err
+	}
+	var report struct{ BytesSent int64 }
+	b, err := bundle.Open(f.BundlePath())
+	if err := errors.Join(err, json.Unmarshal(out, &report)); err != nil {
+		return 0, err
+	}
+	var size int64 // of what a cluster without add-ons needs
+	for _, a := range b.Artifacts() {
+		if a.Kind == bundle.Binary && a.Name != "cert-manager-kinds" || a.Name == "pause" || a.Name == "coredns" {
+			size += a.BlobSize()
+		}
+	}
+	if report.BytesSent < size {
+		return 0, fmt.Errorf("muster reports %d bytes as sent, less than the bundle's %d", report.BytesSent, size)
+	}
+	return float64(report.BytesSent) / float64(size), nil
+}
