@@ -111,6 +111,13 @@ soak: tools $(BIN)/muster ## kill the proxier after every operation, a thousand 
 	MUSTER_TEST_RUN=KilledAfterAnyOperation MUSTER_TEST_SERVICES=40 MUSTER_TEST_POSITIONS=all \
 	  $(GO) test -tags vm -count 1 -timeout 10h -v -run OnRealKernel ./e2e/kernel
 
+# Each process has one seed at a time, which takes a second of a core.
+SEEDS ?= 2000
+.PHONY: faults
+faults: ## install, change and reset a fake fleet with the faults of SEEDS seeds: 20 minutes on two cores
+	$(GO) test -c -o $(BIN)/faults.test ./e2e/faults
+	seq 1 100 $(SEEDS) | xargs -P $$(nproc) -I FIRST $(BIN)/faults.test -test.timeout 1h -seed FIRST -seeds 100
+
 .PHONY: kernels
 kernels: PACKAGES_FOR = emulator
 kernels: tools ## the proxier's kernel tests on Debian's own kernel, emulated: minutes
@@ -121,7 +128,7 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 	$(GO) test -tags vm,peers -count 1 -timeout 1h -v -run Takeover ./e2e/kernel
 
 .PHONY: bench
-bench: PACKAGES_FOR = trace
+bench: PACKAGES_FOR = trace ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md
@@ -129,6 +136,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) test ./pool -run NONE -bench FiftyHosts -benchtime 1x -out ../docs/benchmarks.md
 	$(GO) run ./e2e/bench/network -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/addons -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers
 	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/benchmarks.md

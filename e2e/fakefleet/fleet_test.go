@@ -10,8 +10,9 @@ import (
 	"github.com/muster-project/muster/e2e/fakefleet"
 )
 
+// Ten hosts serve each other the bundle, and are announced together.
 func TestInstallRepeatReset(t *testing.T) {
-	f, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 3, Workers: 2})
+	f, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 3, Workers: 7})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,9 +25,6 @@ func TestInstallRepeatReset(t *testing.T) {
 		return s
 	}
 	bare := state()
-	if err := f.Describe(fakefleet.Shape{ControlPlanes: 3, Workers: 2, More: "shareBundle: always"}); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := f.Reach(t.Context(), cluster.Converge{}); err != nil {
 		t.Fatal(err)
 	}

@@ -3,14 +3,19 @@
 package fakefleet
 
 import (
+	"bufio"
 	"context"
+	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -48,9 +53,20 @@ func (p *process) reach(ports []protocol.Port) []protocol.Reached {
 	return all
 }
 
-// Dial refuses all connections: the services of the model have no sockets.
-func (p *process) Dial(_ context.Context, _, address string) (net.Conn, error) {
-	return nil, refused(address)
+// Dial connects to the kubelet's port for its health. The other services of the model have no sockets.
+func (p *process) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	kubelet, err := p.State(ctx, templates.KubeletService)
+	if err != nil || !kubelet.Active || address != fmt.Sprint("127.0.0.1:", services.KubeletHealthPort) {
+		return nil, refused(address)
+	}
+	client, server := net.Pipe()
+	go func() {
+		defer server.Close()
+		if _, err := http.ReadRequest(bufio.NewReader(server)); err == nil {
+			_, _ = io.WriteString(server, "HTTP/1.0 200 OK\r\n\r\n") // fails if the client has left
+		}
+	}()
+	return client, nil
 }
 
 // Resolve answers as CoreDNS does, which needs the service proxy of this node.

@@ -81,8 +81,8 @@ func (f *Fleet) State() (State, error) {
 }
 
 var (
-	// passing matches the fields of a node that differ with its past.
-	passing = regexp.MustCompile(`"bootID":"[^"]*"|"muster/certificates":"(\\.|[^"])*"`)
+	// passing matches the fields of nodes and budgets that differ with their past.
+	passing = regexp.MustCompile(`"bootID":"[^"]*"|"muster/certificates":"(\\.|[^"])*"|,"status":\{"currentHealthy[^}]*\}`)
 	// generation matches the two directories of a certificate and its key, which take turns.
 	generation = regexp.MustCompile(`(\.pair/|^)[12](/|$)`)
 	pemBlock   = regexp.MustCompile(`(?s)-----BEGIN .*?-----END [A-Z ]+-----\n|LS0tLS1CRUdJTi[A-Za-z0-9+/=]+`)
