@@ -71,7 +71,7 @@ func TestOtherArchitecture(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for _, line := range f.machines["w-1"].Commands() {
-		if line != "uname -m" && !strings.HasPrefix(line, "sha256sum ") {
+		if line != "uname -m" && !strings.Contains(line, " muster-sum ") {
 			t.Errorf("w-1 was asked for %q", line)
 		}
 	}
