@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/plan/saved"
+)
+
+// changing is a fleet whose cluster is changed by one command after the other.
+type changing struct {
+	*fakefleet.Fleet
+	t *testing.T
+}
+
+func (f changing) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// open calls use with connections of their own.
+func (f changing) open(use func(*cluster.Cluster)) {
+	c, err := f.Cluster(false)
+	f.must(err)
+	defer c.Pool.Close()
+	use(c)
+}
+
+// applySaved saves a plan for a shape, verifies it as a later command would, and applies it.
+func (f changing) applySaved(s fakefleet.Shape) {
+	f.t.Helper()
+	f.must(f.Describe(s))
+	var then saved.Plan
+	f.open(func(c *cluster.Cluster) {
+		have, err := c.Observe(f.t.Context())
+		f.must(err)
+		forecast, err := c.Forecast(f.t.Context(), have, cluster.Converge{})
+		f.must(err)
+		then, err = c.Save(forecast, cluster.Converge{})
+		f.must(err)
+	})
+	f.open(func(c *cluster.Cluster) {
+		have, err := c.Observe(f.t.Context())
+		f.must(err)
+		f.must(c.Verify(f.t.Context(), then, have, cluster.Converge{}, false))
+	})
+	_, err := f.Reach(f.t.Context(), cluster.Converge{})
+	f.must(err)
+}
+
+func (f changing) refusesUndo(want string) {
+	f.t.Helper()
+	_, err := f.Reach(f.t.Context(), cluster.Undo{})
+	if refused := new(cluster.UndoError); !errors.As(err, &refused) || !strings.Contains(err.Error(), want) {
+		f.t.Errorf("want %q, got %v", want, err)
+	}
+}
+
+func (f changing) drifts(want string) {
+	f.t.Helper()
+	f.open(func(c *cluster.Cluster) {
+		d, err := c.Drift(f.t.Context(), cluster.Converge{})
+		got := "none"
+		if err := errors.Join(err, d.Err()); err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, want) {
+			f.t.Errorf("want %q, got %s: %v, %v", want, got, d.Drifted, d.Unknown)
+		}
+	})
+}
+
+func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 2})
+	f := changing{fleet, t}
+	f.must(err)
+	defer f.Close()
+	shape := fakefleet.Shape{ControlPlanes: 1, Workers: 1}
+	f.applySaved(shape)
+	f.refusesUndo("`muster reset`")
+
+	shape.Workers = 2
+	f.must(f.Describe(shape))
+	f.drifts("drift on cp-1, w-2:")
+	f.applySaved(shape)
+	f.refusesUndo("`muster remove HOST`")
+
+	tuned := shape
+	tuned.More = "kubelet: {maxPods: 99}\narguments: {kube-apiserver: {event-ttl: 2h}}"
+	f.applySaved(tuned)
+	_, err = f.Reach(t.Context(), cluster.Undo{})
+	f.must(err)
+	f.drifts("drift on cp-1, w-1, w-2:")
+	f.must(f.Describe(shape))
+	f.drifts("none")
+
+	shape.Build = 1
+	f.must(f.Describe(shape))
+	f.drifts("drift on cp-1, w-1, w-2:")
+	f.applySaved(shape)
+	f.refusesUndo("`muster apply --bundle BUNDLE`")
+
+	f.Machine("w-2").PowerOff()
+	f.drifts("w-2 could not be checked")
+	f.open(func(c *cluster.Cluster) {
+		runs, err := c.History(t.Context())
+		var got []string
+		for _, r := range runs {
+			got = append(got, r.Goal+" "+string(r.Outcome))
+		}
+		const want = "Apply succeeded, Undo succeeded, Apply succeeded, Join succeeded, Install succeeded"
+		if strings.Join(got, ", ") != want || err == nil || !strings.HasPrefix(err.Error(), "w-2: ") {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
+	for _, line := range f.Violations() {
+		t.Error(line)
+	}
+}
