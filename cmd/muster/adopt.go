@@ -74,7 +74,7 @@ func (s *session) prepareAdoption(ctx context.Context, g cluster.Adopt) (cluster
 	}
 	err = printFindings(s.err, findings)
 	for _, text := range g.Announce(s.Cluster, have) {
-		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
+		fmt.Fprintln(s.err, paragraph(text)+"\n") //nolint:errcheck // progress that is not read is no fault
 	}
 	return have, p, err
 }
@@ -97,14 +97,16 @@ func (s *session) adopt(ctx context.Context, have cluster.State, p plan.Plan, g 
 		if err := s.confirm(ctx, flags.yes, "This takes the cluster over from kubeadm."); err != nil {
 			return err
 		}
-		if _, err := s.run(ctx, p); err != nil {
+		report, err := s.run(ctx, p)
+		if err != nil {
 			return errors.Join(err, errors.New("the adoption is not complete: `muster adopt` continues it"))
 		}
+		fmt.Fprintf(s.err, "muster's services run the cluster, after %s. An apply completes it.\n", plural(report.Changed, "change")) //nolint:errcheck // progress that is not read is no fault
 	}
 	if err := s.converge(ctx, nil, cluster.Converge{Ignore: g.Ignore, Drain: g.Drain}, flags); err != nil {
 		return errors.Join(withoutUntouched(err), errors.New("muster's services run the cluster: `muster adopt` or `muster apply` completes it"))
 	}
-	_, err := fmt.Fprintf(s.out, "Cluster %s is adopted. Your kubeconfigs keep working; `muster kubeconfig` adds one that muster renews.\n", s.Inventory.Cluster)
+	_, err := fmt.Fprintf(s.out, "Cluster %s is adopted. Your kubeconfigs keep working.\n", s.Inventory.Cluster)
 	return err
 }
 

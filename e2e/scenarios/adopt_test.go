@@ -7,6 +7,7 @@ package scenarios
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -227,15 +228,20 @@ func (k kubeadmCluster) oldAndNewPods(t *testing.T, u *user) {
 	u.kubectl(t, "wait", "--for=jsonpath={.status.containerStatuses[0].state.running}", "pod/client", "--timeout=3m")
 	eventually(t, time.Minute, "the client has restarted", func() error {
 		if u.kubectl(t, "get", "pod", "client", "-o", "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}") != "1" {
-			return fmt.Errorf("not yet")
+			return errors.New("not yet")
 		}
 		return k.answers(t, u)
 	})
 	address := u.kubectl(t, "get", "pod", "client", "-o", "jsonpath={.status.podIP}")
 	u.kubectl(t, "delete", "pod", "client")
-	if left := u.on(t, k.client, "{ ls /run/muster-cni/muster; nft list table ip cni_hostport; iptables -t nat -S CNI-HOSTPORT-DNAT; } | grep -w -e "+address+" -e cbr0 || true"); left != "" {
-		t.Errorf("left of the pod: %s", left)
-	}
+	list := "{ ls /run/muster-cni/muster; nft list table ip cni_hostport; iptables -t nat -S CNI-HOSTPORT-DNAT; } | grep -w -e " + address + " -e cbr0 || true"
+	// The reconciler may create the rules once more while the pod ends, and deletes them then.
+	eventually(t, 20*time.Second, "its address and its host port are free", func() error {
+		if left := u.on(t, k.client, list); left != "" {
+			return errors.New(left)
+		}
+		return nil
+	})
 }
 
 func (k kubeadmCluster) reboot(t *testing.T, u *user) {
