@@ -153,7 +153,10 @@ func verify(ctx context.Context, file string) (member.Summary, error) {
 func snapshot(ctx context.Context, conf etcd.Config, file string) error {
 	untested := file + ".part"
 	defer os.Remove(untested)
-	taken, err := member.Snapshot(ctx, conf.ListenClientURLs[:1], conf.Health, untested, func(size int64) error { return fits(filepath.Dir(file), size) })
+	// The member of a host that has just unpacked programs may answer late.
+	taken, err := backoff.Retry(ctx, func() (member.Taken, error) {
+		return member.Snapshot(ctx, conf.ListenClientURLs[:1], conf.Health, untested, func(size int64) error { return fits(filepath.Dir(file), size) })
+	}, backoff.WithMaxTries(5))
 	if err != nil {
 		return err
 	}
