@@ -84,7 +84,8 @@ func render(where document.Place, o options, all []result) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "## Between two nodes\n\n`go run ./e2e/bench/network -out docs/benchmarks.md` on commit %s; %d cores (%s),\n"+
 		"Linux %s, load %s before it began. `muster bench network` between two of three lab machines that share these cores: medians of %d rounds,\n"+
-		"each value for %s. Each Service has one endpoint. The path from host to host uses no pod network: compare the others with it.\n",
+		"each value for %s. Each Service has one endpoint. The path from host to host uses no pod network: compare the others with it.\n"+
+		"The machines' processors are the limit, so differences that are smaller than those in its column mean nothing.\n",
 		where.Commit, where.Cores, where.Model, where.Kernel, where.Load, o.rounds, o.each)
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b result) int { return position(a.network) - position(b.network) })
