@@ -7,11 +7,18 @@ package cluster
 import (
 	"bufio"
 	"fmt"
+	"os"
 	"os/exec"
+	"os/signal"
+	"syscall"
 	"testing"
 )
 
 func TestHangUpEndsOnlyItsOwnShell(t *testing.T) {
+	// Under nohup the shells would inherit that the signal is ignored; they do not inherit a handler.
+	hangUps := make(chan os.Signal, 1)
+	signal.Notify(hangUps, syscall.SIGHUP)
+	defer signal.Stop(hangUps)
 	start := func(mark string) (*exec.Cmd, func()) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", bestShell, mark)
 		in, _ := cmd.StdinPipe()
