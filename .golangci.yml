@@ -25,7 +25,7 @@ linters:
     depguard:
       rules:
         ssh:
-          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/sshtest/*.go", "!**/bundle/signature*.go", "!**/internal/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backup/target/*.go", "!**/internal/sshkey/*.go"]
+          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/sshtest/*.go", "!**/e2e/fakefleet/*.go", "!**/bundle/signature*.go", "!**/internal/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backup/target/*.go", "!**/internal/sshkey/*.go"]
           deny:
             - pkg: golang.org/x/crypto/ssh
               desc: host keys are checked in one place, remote/ssh
@@ -39,7 +39,7 @@ linters:
             - pkg: github.com/mdlayher/netlink
               desc: the proxier talks to the kernel in proxier/kernel and takeover only, the agent in its reconciler
         client-go:
-          files: ["$all", "!$test", "!**/cmd/muster-proxier/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/outage/*.go"]
+          files: ["$all", "!$test", "!**/cmd/muster-proxier/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/bench/hollow/*.go", "!**/e2e/outage/*.go"]
           deny:
             - pkg: k8s.io/client-go
               desc: it makes programs slow to start; host.API asks the API server

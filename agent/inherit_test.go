@@ -57,8 +57,8 @@ func TestHandoverOutlivesTheOperator(t *testing.T) {
 	begun, end := stubborn(h)
 	h.Exec.Programs["systemctl"] = h.Exec.Programs["modprobe"]
 	muster, node := h.sessions()
-	served := make(chan error, 1)
-	go func() { served <- h.agent.ServeFor(t.Context(), node, 100*time.Millisecond) }()
+	served := make(chan struct{})
+	go func() { _ = h.agent.ServeFor(t.Context(), node, 100*time.Millisecond); close(served) }()
 	go func() {
 		steps := step.List{step.Takeover{Pods: []step.StaticPod{{Manifest: "/etc/kubernetes/manifests/a.yaml", Port: 1, Unit: step.Unit{Name: "a.service"}}}}}
 		_ = protocol.Stream(context.Background(), muster, protocol.Request{Op: protocol.OpApply, Steps: steps}, func(step.Event) {})
