@@ -275,7 +275,7 @@ func largerCIDR(f file, i, mask int) string {
 	default:
 		return fmt.Sprintf("write %s before the install: the network of a running cluster can only grow around the one that it has", candidates[at])
 	}
-	return "use a shorter mask"
+	return "write a larger network, or before the install a higher network.nodeMask"
 }
 
 func checkOverlap(r *reader, f file) {

@@ -244,7 +244,7 @@ func known(checks []string) error {
 	var errs []error
 	for _, name := range checks {
 		if !slices.Contains(preflight.Names(), name) && !slices.ContainsFunc(append(upgrade.Explain(), adopt.Explain()...), func(c preflight.Explanation) bool { return c.Name == name }) {
-			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; `muster check --list` lists them", name))
+			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; a finding has the name of its check, and `muster check --list` lists those of hosts", name))
 		}
 	}
 	return errors.Join(errs...)

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +25,7 @@ import (
 	"github.com/muster-project/muster/phases/leave"
 )
 
-const driftCodes = "The exit code is 7 if there is drift, and 6 if none was found but not all could be checked."
+const driftCodes = "The exit code is 7 if there is drift, 6 if none was found but not all could be checked, and 4 if no host answers."
 
 func addMetrics(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVar(path, "metrics", "", "also write metrics for the textfile collector of node_exporter to this `file`")
@@ -99,10 +101,13 @@ func printDrift(out io.Writer, d driftJSON) error {
 	return err
 }
 
-// writeDriftMetrics replaces the file at path, unless that is empty.
+// writeDriftMetrics replaces the file at path, unless that is empty. It refuses a file with other content.
 func writeDriftMetrics(path string, all []cluster.Drift) error {
 	if path == "" {
 		return nil
+	}
+	if old, _ := os.ReadFile(path); len(old) > 0 && !bytes.HasPrefix(old, []byte("# HELP muster_drift_")) {
+		return fmt.Errorf("%s exists and has no metrics of muster drift, so it is not overwritten: choose another name", path)
 	}
 	gauges := []metrics.Gauge{
 		{Name: "muster_drift_hosts", Help: "Hosts that differ from the inventory."},
@@ -173,6 +178,9 @@ func drifts(all []answer[driftJSON]) []cluster.Drift {
 		if a.value != nil {
 			found = append(found, a.value.Drift)
 			continue
+		}
+		if slices.ContainsFunc(found, func(d cluster.Drift) bool { return d.Cluster == a.Name }) {
+			continue // two files with one name: node_exporter refuses a series that is there twice
 		}
 		d := cluster.Drift{Cluster: a.Name, Time: time.Now(), Unknown: make(map[string]string)}
 		for _, h := range a.Inventory.Hosts {

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/diagnose/stuck"
 	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/upgrade"
 )
@@ -23,7 +24,7 @@ import (
 func newExplainCommand(s streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FAULT|exit CODE",
-		Short: "Explain a fault by its name, or an exit code",
+		Short: "Explain a fault by its name, or a container's exit code",
 		Long: "Explain a fault or a check by the name that it has in the documents and with `-o json`, such as `muster explain pods-apart`, or what the exit code of a container means: " +
 			"`muster explain exit 137`. No host is contacted.",
 		Args: cobra.RangeArgs(1, 2),
@@ -60,7 +61,7 @@ func explainFault(out io.Writer, name string) error {
 		}
 		names = append(names, f.Name)
 	}
-	for _, c := range slices.Concat(preflight.Explain(), upgrade.Explain()) {
+	for _, c := range slices.Concat(preflight.Explain(), upgrade.Explain(), adopt.Explain()) {
 		if c.Name == name {
 			_, err := io.WriteString(out, checkText(c))
 			return err

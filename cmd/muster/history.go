@@ -66,7 +66,7 @@ func newHistoryCommand(s streams) *cobra.Command {
 		Use:   "history [RUN]",
 		Short: "List who changed the cluster when, or show what one run did",
 		Long: "Lists the runs that have changed the cluster, newest first, from the records on all hosts. With the ID of a run, or `last`, it shows " +
-			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then.",
+			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then, or 4 if none answers.",
 		SuggestFor: []string{"audit", "log", "runs"},
 		Args:       cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -5,6 +5,7 @@
 package saved
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/muster-project/muster/internal/atomicfile"
@@ -99,6 +101,8 @@ func Read(path string) (Plan, error) {
 	}
 	err = json.Unmarshal(text, &p)
 	switch {
+	case !json.Valid(text) && bytes.HasPrefix(text, []byte("{\n  \"schema\": \""+schemaPrefix)): // as Write begins
+		p.Schema, err = schemaPrefix, errors.New("it is damaged: save the plan again")
 	case !strings.HasPrefix(p.Schema, schemaPrefix):
 		err = ErrNoPlan
 	case p.Schema != Schema:
@@ -109,8 +113,11 @@ func Read(path string) (Plan, error) {
 	return p, fmt.Errorf("read the plan %s: %w", path, err)
 }
 
-// Replaceable returns an error if a file exists and is not a saved plan.
+// Replaceable returns an error if a file exists and is not a saved plan, or if its directory is missing.
 func Replaceable(path string) error {
+	if _, err := os.Stat(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("save the plan in %s: %w", path, err)
+	}
 	p, err := Read(path)
 	if errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(p.Schema, schemaPrefix) {
 		return nil
