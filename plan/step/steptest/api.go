@@ -64,7 +64,11 @@ func NewAPI(t Failer) *API {
 }
 
 // Put makes a path answer with a body.
-func (a *API) Put(path, body string) { a.bodies[path] = []byte(body) }
+func (a *API) Put(path, body string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.bodies[path] = []byte(body)
+}
 
 // Object returns the fields of an object, or nil.
 func (a *API) Object(path string) map[string]any {
@@ -89,6 +93,8 @@ func (a *API) Paths() []string { return slices.Sorted(maps.Keys(a.objects)) }
 
 // Set changes a field by hand, as somebody else would.
 func (a *API) Set(path string, value any, field ...string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	setField(a.objects[path].fields, field, value)
 	a.bump(a.objects[path])
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"sync"
 	"testing/iotest"
 
 	"github.com/klauspost/compress/zstd"
@@ -26,6 +27,7 @@ type Upstream struct {
 	// Signed lists the names of the certificates that were signed.
 	Signed []string
 
+	mu    sync.Mutex // for Signed
 	world *World
 	blobs map[string][]byte
 	cas   map[pki.CA]authority
@@ -106,7 +108,9 @@ func (o *Upstream) Sign(_ context.Context, req pki.Request, csr []byte) ([]byte,
 	if o.Fail != nil {
 		return nil, o.Fail
 	}
+	o.mu.Lock()
 	o.Signed = append(o.Signed, req.Name)
+	o.mu.Unlock()
 	ca := o.cas[req.CA]
 	return pki.Sign(ca.cert, ca.key, csr, req, o.world.Clock)
 }
