@@ -91,8 +91,10 @@ releases: tools $(BIN)/muster ## build every supported version of Kubernetes; it
 
 .PHONY: race
 race: export CGO_ENABLED = 1
+# Each program would sleep for a second at its end, and the tests of the shim start thousands.
+race: export GORACE = atexit_sleep_ms=0
 race: tools ## the same with the race detector
-	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/...
+	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/... ./ui/...
 
 # The limit is for all scenarios together, and each of the long ones takes half an hour or more.
 .PHONY: e2e
