@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -57,16 +58,17 @@ func TestContainerdRestarts(t *testing.T) {
 // and when it works again it hears of everything (containerd#4546).
 func TestContainerdHangs(t *testing.T) {
 	modes(t, func(t *testing.T, c *shimtest.Containerd) {
-		const lives = 50
 		goOn := c.Stop()
-		for n := range lives {
-			ct, err := c.Start(shimtest.Spec{ID: fmt.Sprint("c", n), Args: []string{"true"}})
+		// After five seconds events are sent again, and the shim of a pod does not wait for ever at its end.
+		lives := 0
+		for begun := time.Now(); lives < 50 && time.Since(begun) < 2*time.Second; lives++ {
+			ct, err := c.Start(shimtest.Spec{ID: fmt.Sprint("c", lives), Args: []string{"true"}})
 			if err == nil {
 				_, err = life(ct)
 			}
 			if err != nil {
 				goOn()
-				t.Fatalf("container %d: %v", n, err)
+				t.Fatalf("container %d: %v", lives, err)
 			}
 			ct.Disconnect()
 		}

@@ -176,8 +176,9 @@ func (s *Service) launch(c *call, ct *container, p *process, args []string) erro
 	for i, name := range r.Held {
 		files[strings.TrimPrefix(name, ct.file(p, ""))] = r.Files[i]
 	}
+	var pid uint32
 	if err = runtimeError(args[0], log, r); err == nil {
-		if p.PID, err = readPID(ct.path(p, "pid")); err != nil {
+		if pid, err = readPID(ct.path(p, "pid")); err != nil {
 			err = fmt.Errorf("%w: is %s an OCI runtime?", err, command.Args[0])
 		}
 	}
@@ -189,7 +190,9 @@ func (s *Service) launch(c *call, ct *container, p *process, args []string) erro
 	if p.Logger != 0 { // the logging program must see the end of the output when it comes
 		s.backend.Commit(protocol.Commit{Release: []string{ct.file(p, loggerInput(0)), ct.file(p, loggerInput(1))}})
 	}
-	p.After = r.After
+	ct.mu.Lock() // the end of another process writes the record, which has this one
+	p.PID, p.After = pid, r.After
+	ct.mu.Unlock()
 	ct.copyStreams(p, files)
 	return nil
 }
@@ -259,7 +262,9 @@ func (s *Service) startLogger(c *call, ct *container, p *process) (*stdio.Logger
 		s.backend.Commit(protocol.Commit{Release: []string{ct.file(p, "")}})
 		return nil, errors.New("start the logging program " + l.Args[0] + ": " + r.Error)
 	}
+	ct.mu.Lock()
 	p.Logger, p.LoggerAfter = r.PID, r.After
+	ct.mu.Unlock()
 	return l, nil
 }
 
