@@ -66,8 +66,8 @@ type request struct {
 }
 
 const (
-	// patience is how long a page waits for its readings, so that quick ones need no second request.
-	patience = 250 * time.Millisecond
+	// renderTimeout is how long a page waits for its readings, so that quick ones need no second request.
+	renderTimeout = 250 * time.Millisecond
 	// pollHeader marks a request for what has been read since the last one. It reads nothing again.
 	pollHeader = "Muster-Poll"
 )
@@ -104,7 +104,7 @@ func (s *server) handler(p page) http.Handler {
 
 // await waits a moment for the readings, and reports whether there were any to wait for.
 func (r *request) await(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, renderTimeout)
 	defer cancel()
 	for _, done := range r.pending {
 		select {

@@ -16,9 +16,9 @@ import (
 
 // events returns the command that runs the etcd for Events.
 func (c *command) events() *cobra.Command {
-	// A restart takes less than the patience, and the election of another controller manager, which does not start
+	// A restart takes less than the timeout, and the election of another controller manager, which does not start
 	// without Events, takes more. The quota is etcd's own default: Events of an hour at 500 a second.
-	e := member.Events{Interval: 3 * time.Second, Patience: 5 * time.Second, QuotaBytes: 2 << 30}
+	e := member.Events{Interval: 3 * time.Second, Timeout: 5 * time.Second, QuotaBytes: 2 << 30}
 	cmd := &cobra.Command{
 		Use: "events", Short: "Run the etcd for Events of a control plane until SIGTERM", Args: arguments("events", ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -37,9 +37,9 @@ type Events struct {
 	Servers []string
 	// TLS is presented to clients, and to the other servers.
 	TLS etcd.TLS
-	// Interval is the time between two checks of the servers, and Patience how long the one in use may be silent.
-	Interval, Patience time.Duration
-	QuotaBytes         int64
+	// Interval is the time between two checks of the servers, and Timeout how long the one in use may be silent.
+	Interval, Timeout time.Duration
+	QuotaBytes        int64
 }
 
 // Serve runs the server and the relay until the context ends. If the server fails, the relay continues with the

@@ -118,7 +118,7 @@ func TestEventsMoveToTheNextServerAndBack(t *testing.T) {
 
 func TestEventsStayWithAServerThatRestarts(t *testing.T) {
 	all := planes(t, "cp-1", "cp-2")
-	all[1].Patience = time.Hour
+	all[1].Timeout = time.Hour
 	stop := all[0].start()
 	all[1].start()
 	all[1].put("kept")

@@ -47,7 +47,7 @@ func (r *relay) choose(ctx context.Context) {
 			}
 			r.progress.Status("Events are stored at " + address)
 			return
-		case ctx.Err() != nil, inUse && time.Since(r.answered) < r.events.Patience:
+		case ctx.Err() != nil, inUse && time.Since(r.answered) < r.events.Timeout:
 			return
 		}
 		problems = append(problems, fmt.Errorf("%s: %w", address, err))

@@ -18,8 +18,8 @@ import (
 	"github.com/muster-project/muster/ui/terminal"
 )
 
-// patience is how long a page or a shell may take on a busy computer.
-const patience = 90 * time.Second
+// timeout is how long a page or a shell may take on a busy computer.
+const timeout = 90 * time.Second
 
 // Client has a session.
 type Client struct {
@@ -76,7 +76,7 @@ func (c *Client) Do(t testing.TB, method, url string, header map[string]string) 
 func (c *Client) Open(t testing.TB, path string) Page {
 	t.Helper()
 	p := c.Do(t, http.MethodGet, c.Base+path, nil)
-	for limit := time.Now().Add(patience); p.Pending(); {
+	for limit := time.Now().Add(timeout); p.Pending(); {
 		if time.Now().After(limit) {
 			t.Fatalf("%s is still being read:\n%s", path, p.Text())
 		}
@@ -159,7 +159,7 @@ func (s *Shell) Enter(t testing.TB, line string) {
 // Await waits for a frame with a text, also in the lines that have left the screen, or as the reason of its end.
 func (s *Shell) Await(t testing.TB, want string) {
 	t.Helper()
-	_ = s.SetReadDeadline(time.Now().Add(patience)) // a read has the error
+	_ = s.SetReadDeadline(time.Now().Add(timeout)) // a read has the error
 	for shown := ""; ; {
 		var f terminal.Frame
 		if err := s.ReadJSON(&f); err != nil {
