@@ -25,8 +25,7 @@ type state struct {
 	took       time.Duration
 	begin      time.Duration
 	counts     map[step.State]int
-	would      []string
-	pending    []step.Event // of would
+	pending    []step.Event // with Runner.Check: the steps that are not done
 	mayRestart bool         // with Runner.Check: a step would restart a service
 	drains     []string     // with Runner.Check: nodes that would be drained
 

@@ -62,8 +62,12 @@ func (r *run) report(p Plan) (Report, error) {
 		s := r.tasks[t.ID()]
 		report.Changed += s.counts[step.Changed]
 		report.Unchanged += s.counts[step.Unchanged]
+		var would []string
+		for _, e := range s.pending {
+			would = append(would, e.Text)
+		}
 		report.Tasks = append(report.Tasks, TaskReport{
-			Task: t, Begin: s.begin, Took: s.took, Changed: s.counts[step.Changed], WouldChange: s.would, Pending: s.pending,
+			Task: t, Begin: s.begin, Took: s.took, Changed: s.counts[step.Changed], WouldChange: would, Pending: s.pending,
 			WouldRestart: s.mayRestart, WouldDrain: s.drains, Err: s.err,
 		})
 		if s.err != nil && !errors.Is(s.err, ErrNotRun) {

@@ -189,7 +189,7 @@ func (r *run) apply(ctx context.Context, s *state, idle func()) error {
 
 // wouldChange notes a step that a check has found not to be done.
 func (s *state) wouldChange(e step.Event) {
-	s.would, s.pending = append(s.would, e.Text), append(s.pending, e)
+	s.pending = append(s.pending, e)
 	if e.Index >= 0 && e.Index < len(s.task.Steps) {
 		if d, drains := s.task.Steps[e.Index].(step.Drain); drains {
 			s.drains = append(s.drains, d.Node)
