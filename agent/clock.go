@@ -35,8 +35,7 @@ func (a *Agent) steadyClock() error {
 
 // steadyFor is steadyClock for steps that depend on the time, and nil for others.
 func (a *Agent) steadyFor(s step.Step) error {
-	switch s.(type) {
-	case step.Authority, step.SharedKey, step.BridgeCertificate, step.Certificate, step.Identity, step.TLSSecret, step.Fingerprints, step.Backup:
+	if _, dated := s.(step.Dated); dated {
 		return a.steadyClock()
 	}
 	return nil

@@ -23,7 +23,7 @@ import (
 )
 
 // Adopt replaces the services of a running kubeadm cluster by muster's, or continues with that. Its plan is
-// made from a state of AssessAdoption. Converge completes the cluster afterwards.
+// made from a state of Assess. Converge completes the cluster afterwards.
 type Adopt struct {
 	Drain  leave.Drain // of nodes whose pods cannot continue
 	Ignore []string    // checks whose errors are warnings
@@ -55,8 +55,8 @@ func (s State) adopting() error {
 	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; docs/operations/adopt.md has the way back", ShortList(hosts))}
 }
 
-// AssessAdoption returns the state with what Adopt needs of the API, which it reads with kubeadm's credentials.
-func (c *Cluster) AssessAdoption(ctx context.Context, s State) (State, error) {
+// assess adds what is needed of the API, which it reads with kubeadm's credentials.
+func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	var servers []string
 	for _, name := range c.Names() {
 		if s.Facts[name].Kubeadm.Has(inventory.APIServer) {

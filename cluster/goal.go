@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"context"
 	"cmp"
 	"errors"
 	"fmt"
@@ -29,6 +30,11 @@ type Goal interface {
 	validate(inv inventory.Inventory) error
 	// plan is pure.
 	plan(c *Cluster, s State) (plan.Plan, error)
+}
+
+// assessor is a goal whose plan needs more than the survey of the hosts.
+type assessor interface {
+	assess(ctx context.Context, c *Cluster, s State) (State, error)
 }
 
 // Validate returns the errors of Plan that no state of the cluster changes, so that a

@@ -44,7 +44,7 @@ type State struct {
 	// nothing gets through.
 	Tried, Blocked []facts.Way
 
-	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see AssessAdoption.
+	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see Assess.
 	Kubeadm *adopt.Objects
 
 	// rotation is what a plan makes of CAs; nil keeps the state that they are in.

@@ -47,7 +47,8 @@ func (e *UndoError) Error() string {
 	return fmt.Sprintf("run %s (%s) cannot be undone: %s", e.Run.ID, cmp.Or(e.Run.Command, e.Run.Goal), e.Reason)
 }
 
-func (c *Cluster) assessUndo(ctx context.Context, s State) (State, error) {
+// assess adds the last runs.
+func (Undo) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	hosts := s.remaining(c.Names())
 	byHost, err := c.Pool.History(ctx, hosts, "")
 	if err != nil {

@@ -64,10 +64,10 @@ type Impact struct {
 }
 
 // Assess returns the state with the impact of a goal that upgrades the cluster, or accepts an
-// upgrade, if an API server answers. After a restore it adds the volumes of add-ons, and for Undo the last runs.
+// upgrade, if an API server answers. After a restore it adds the volumes of add-ons. For an assessor it adds what that reads.
 func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err error) {
-	if _, undoes := g.(Undo); undoes {
-		return c.assessUndo(ctx, s)
+	if a, is := g.(assessor); is {
+		return a.assess(ctx, c, s)
 	}
 	converge, is := g.(Converge)
 	if converge.Restored {

@@ -129,7 +129,7 @@ func (s *server) build(p page, query url.Values, which reads) *request {
 
 // objectName matches names of objects and units. They become parts of paths of the API, where a slash would lead to
 // Secrets, and of command lines.
-const objectName = `^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$`
+var objectName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$`)
 
 // resolve checks the query, and finds the cluster and the host that it names.
 func (r *request) resolve(p page) (err error) {
@@ -152,9 +152,8 @@ func (r *request) resolve(p page) (err error) {
 	}
 	r.Title = p.tab
 	var errs []error
-	valid := regexp.MustCompile(objectName)
 	for _, key := range []string{"namespace", "name", "container", "host", "unit", "id"} {
-		if value := r.query.Get(key); (value != "" || slices.Contains(p.needs, key)) && !valid.MatchString(value) {
+		if value := r.query.Get(key); (value != "" || slices.Contains(p.needs, key)) && !objectName.MatchString(value) {
 			errs = append(errs, fmt.Errorf("%q is not a valid %s", value, key))
 		}
 	}

@@ -89,8 +89,8 @@ func rounded(seconds float64) float64 { return math.Round(seconds*1000) / 1000 }
 
 // Describe returns the text of a step for a record.
 func Describe(s step.Step) string {
-	if _, is := s.(step.Command); is {
-		return "run the operator's command" // whose arguments may be secret
+	if c, is := s.(step.Confidential); is {
+		return c.Redacted()
 	}
 	return s.String()
 }

@@ -59,7 +59,7 @@ func (s *session) prepareAdoption(ctx context.Context, g cluster.Adopt) (cluster
 	}
 	have, err := s.survey(ctx)
 	if err == nil {
-		have, err = s.AssessAdoption(ctx, have)
+		have, err = s.Assess(ctx, have, g)
 	}
 	if err != nil {
 		return have, plan.Plan{}, err

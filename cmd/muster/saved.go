@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
@@ -51,10 +53,11 @@ func (s *session) savedPlan(args []string) (*saved.Plan, error) {
 		_, isHost := s.Inventory.Host(arg)
 		p, err := saved.Read(arg)
 		_, missing := os.Stat(arg)
+		namesFile := strings.Contains(arg, "/") || slices.Contains([]string{".plan", ".json"}, filepath.Ext(arg))
 		switch {
 		case isHost && err == nil:
 			return nil, fmt.Errorf("%s is both a host and a saved plan: write ./%s for the plan, or rename the file", arg, arg)
-		case isHost, isFile(arg) && err != nil, missing != nil && !strings.Contains(arg, "/") && !strings.HasSuffix(arg, ".plan"):
+		case isHost, isFile(arg) && err != nil, missing != nil && !namesFile:
 			continue // validate explains those that are no hosts
 		case err != nil:
 			return nil, err

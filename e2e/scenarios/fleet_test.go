@@ -13,10 +13,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/lab"
 )
 
-// TestFleet installs and changes three clusters of one machine each in waves. A fault in the second one keeps the third
+// TestFleet installs, upgrades and changes three clusters of one machine each in waves. A fault in the second one keeps the third
 // as it is, and after a repair the same command continues.
 func TestFleet(t *testing.T) {
 	skipUnlessAll(t)
@@ -25,7 +26,9 @@ func TestFleet(t *testing.T) {
 		machines = append(machines, lab.Machine{Name: name, Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536})
 	}
 	f := &fleet{user: newUser(t, lab.Spec{Name: "e2e-fleet", Machines: machines}), dir: t.TempDir()}
-	f.write(t, 110)
+	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
+	f.build(t, before)
+	f.write(t, before, 110)
 	for _, part := range []struct {
 		name string
 		run  func(t *testing.T)
@@ -36,19 +39,19 @@ func TestFleet(t *testing.T) {
 			t.Log(f.muster(t, "fleet", "status", f.dir))
 			t.Log(f.muster(t, "fleet", "certs", f.dir))
 		}},
-		{"a fault in the second wave stops the rollout", f.stops},
+		{"a fault in the second wave stops the upgrade", func(t *testing.T) { f.stops(t, before, after) }},
 		{"the same command continues", func(t *testing.T) {
-			f.on(t, "cp-2", "rm -r /etc/systemd/system/kubelet.service.d; systemctl daemon-reload")
+			f.removeFault(t, "cp-2", "kubelet")
 			t.Log(f.muster(t, f.apply()...))
-			f.pods(t, map[string]int{"cp-1": 99, "cp-2": 99, "cp-3": 99})
+			f.versions(t, map[string]string{"cp-1": after, "cp-2": after, "cp-3": after})
 		}},
 		{"Ctrl-C in the second wave", func(t *testing.T) {
-			f.write(t, 98)
+			f.write(t, after, 98)
 			r := f.run(t, "muster", "wave 2 of 3", f.apply()...)
 			if r.code != 130 || !strings.Contains(r.stderr, "untouched: fleet-3") {
 				t.Errorf("Ctrl-C: %s", r)
 			}
-			f.pods(t, map[string]int{"cp-1": 98, "cp-3": 99})
+			f.pods(t, map[string]int{"cp-1": 98, "cp-3": 110})
 			t.Log(r, f.muster(t, f.apply()...))
 			f.pods(t, map[string]int{"cp-1": 98, "cp-2": 98, "cp-3": 98})
 		}},
@@ -74,7 +77,7 @@ type fleet struct {
 }
 
 // write writes an inventory for each machine of the lab's.
-func (f *fleet) write(t *testing.T, maxPods int) {
+func (f *fleet) write(t *testing.T, version string, maxPods int) {
 	t.Helper()
 	for i := range 3 {
 		var inventory map[string]any
@@ -85,7 +88,7 @@ func (f *fleet) write(t *testing.T, maxPods int) {
 		name := fmt.Sprintf("fleet-%d", i+1)
 		inventory["cluster"], inventory["labels"] = name, map[string]string{"site": name}
 		inventory["hosts"] = inventory["hosts"].([]any)[i : i+1]
-		inventory["kubelet"] = map[string]int{"maxPods": maxPods}
+		inventory["kubernetes"], inventory["kubelet"] = version, map[string]int{"maxPods": maxPods}
 		text, err := yaml.Marshal(inventory)
 		if err != nil {
 			t.Fatal(err)
@@ -113,22 +116,34 @@ func (f *fleet) pods(t *testing.T, want map[string]int) {
 	}
 }
 
-// stops has the kubelet of the second cluster not start with its new configuration.
-func (f *fleet) stops(t *testing.T) {
+// versions checks which versions the running kubelets and API servers of machines have.
+func (f *fleet) versions(t *testing.T, want map[string]string) {
+	t.Helper()
+	for machine, version := range want {
+		for _, unit := range []string{"kubelet", "kube-apiserver"} {
+			running := `(exec -a ` + unit + ` /proc/$(systemctl show --value -p MainPID ` + unit + `)/exe --version)`
+			if got := f.on(t, machine, "bash -c '"+running+"'"); got != "Kubernetes v"+version {
+				t.Errorf("%s of %s is %q, want %s", unit, machine, got, version)
+			}
+		}
+	}
+}
+
+// stops has the new kubelet of the second cluster not start.
+func (f *fleet) stops(t *testing.T, before, after string) {
 	const fingerprint = `find /etc /opt /var/lib/muster ` + kubeletConfiguration + ` -xdev -type f -printf '%p %T@ %C@\n' | sort | sha256sum; ` +
 		`systemctl show -p ExecMainStartTimestampMonotonic etcd kube-apiserver containerd kubelet`
-	f.on(t, "cp-2", "mkdir /etc/systemd/system/kubelet.service.d; printf '[Service]\\nExecStartPre=/bin/sh -c \"! grep -q maxPods[^0-9]*99 "+kubeletConfiguration+"\"\\n'"+
-		" > /etc/systemd/system/kubelet.service.d/fault.conf; systemctl daemon-reload")
-	before := f.on(t, "cp-3", fingerprint)
-	f.write(t, 99)
+	f.plantFault(t, "cp-2", "kubelet", after)
+	untouched := f.on(t, "cp-3", fingerprint)
+	f.write(t, after, 110)
 	t.Log(f.muster(t, "fleet", "plan", f.dir))
 	r := f.run(t, "muster", "", f.apply()...)
 	t.Log(r)
 	if r.code != 5 || !strings.Contains(r.stderr, "muster: fleet-2: cp-2: kubelet") || !strings.Contains(r.stderr, "untouched: fleet-3") {
 		t.Errorf("want the failure of fleet-2, and fleet-3 untouched: %s", r)
 	}
-	if now := f.on(t, "cp-3", fingerprint); now != before {
-		t.Errorf("cp-3 was changed:\n%s\n%s", before, now)
+	if now := f.on(t, "cp-3", fingerprint); now != untouched {
+		t.Errorf("cp-3 was changed:\n%s\n%s", untouched, now)
 	}
-	f.pods(t, map[string]int{"cp-1": 99, "cp-3": 110})
+	f.versions(t, map[string]string{"cp-1": after, "cp-3": before})
 }

@@ -17,6 +17,8 @@ import (
 // that can be restored.
 type Backup struct{ Within time.Duration }
 
+func (Backup) readsClock() {}
+
 func (b Backup) String() string {
 	return fmt.Sprintf("a backup of the last %v can be restored", b.Within)
 }

@@ -24,6 +24,8 @@ type Authority struct {
 	Algorithm         pki.Algorithm `json:",omitempty"` // of a new one
 }
 
+func (Authority) readsClock() {}
+
 func (a Authority) String() string { return fmt.Sprintf("certificate authority %s", a.CA) }
 
 // Touches returns both files.
@@ -180,6 +182,8 @@ type Certificate struct {
 	// Issuer is the ID (see pki.ID) of the CA that must have signed it, if CAPath has several.
 	Issuer string `json:",omitempty"`
 }
+
+func (Certificate) readsClock() {}
 
 func (c Certificate) String() string { return "certificate " + c.CertPath }
 

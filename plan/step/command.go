@@ -36,6 +36,9 @@ const (
 	commandUnit   = "muster-rolling.service"
 )
 
+// Redacted leaves out the arguments.
+func (Command) Redacted() string { return "run the operator's command" }
+
 func (c Command) String() string {
 	const most = 100
 	text := []rune("run " + strings.Join(strings.Fields(strings.Join(c.Argv, " ")), " "))

@@ -30,6 +30,8 @@ type Fingerprints struct {
 // certificate to its expiry time.
 const fingerprintsNote = "muster/certificates"
 
+func (Fingerprints) readsClock() {}
+
 func (f Fingerprints) String() string { return "fingerprints of the certificates of node " + f.Node }
 
 // Touches returns nil: the step changes nothing on the host.

@@ -41,6 +41,8 @@ type Identity struct {
 // and changes its target to each new file).
 const kubeletFirstCert = "/var/lib/kubelet/pki/kubelet-client-first.pem"
 
+func (Identity) readsClock() {}
+
 func (i Identity) String() string { return "client certificate of " + i.Request.CommonName }
 
 // Touches returns the pair, the link to it and the kubeconfig.

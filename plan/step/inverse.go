@@ -89,7 +89,7 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 	case Undo, Entries, MemberAbsent, MemberAlone, NodeAbsent:
 		return ReasonMembers, true
 	case Install:
-		if isThere(h, s.Path) && !strings.HasPrefix(s.Path, templates.ReleasesDir+"/") { // where the path names the content
+		if mayExist(h, s.Path) && !strings.HasPrefix(s.Path, templates.ReleasesDir+"/") { // where the path names the content
 			return ReasonPrograms, true
 		}
 		return "", true
@@ -97,15 +97,16 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 		if same, err := s.Keeps(ctx, h); same && err == nil {
 			return "", true
 		}
-		return ReasonPrograms, isThere(h, s.Path)
+		return ReasonPrograms, mayExist(h, s.Path)
 	}
 	return "", false
 }
 
 // isThere reports whether a path exists, or may exist as it cannot be read.
-func isThere(h *host.Host, name string) bool {
-	_, err := os.Lstat(h.Path(name))
-	return !errors.Is(err, fs.ErrNotExist)
+// mayExist reports whether a file exists, or that cannot be told.
+func mayExist(h *host.Host, name string) bool {
+	found, err := exists(h, name)
+	return found || err != nil
 }
 
 // membershipFiles are the files whose former content would contradict etcd or the API: the mark of the cluster

@@ -55,7 +55,7 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 	}
 	switch s := inverse.Back[0].(type) {
 	case Unit:
-		if !isThere(h, unitDir+s.Name) { // a run was cut before it created the file
+		if !mayExist(h, unitDir+s.Name) { // a run was cut before it created the file
 			return Absent{Path: unitDir + s.Name}, nil
 		}
 		return s.withoutMissing(h), nil
@@ -70,7 +70,7 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 
 // withoutMissing returns the unit without the inputs that an undo has removed.
 func (u Unit) withoutMissing(h *host.Host) Unit {
-	u.Inputs = slices.DeleteFunc(u.Inputs, func(name string) bool { return !isThere(h, name) })
+	u.Inputs = slices.DeleteFunc(u.Inputs, func(name string) bool { return !mayExist(h, name) })
 	return u
 }
 

@@ -26,6 +26,8 @@ type BridgeCertificate struct{ CA pki.CA }
 
 func (b BridgeCertificate) path() string { return inPKI(b.CA.Bridge().CertFile()) }
 
+func (BridgeCertificate) readsClock() {}
+
 func (b BridgeCertificate) String() string {
 	return fmt.Sprintf("new %s CA, signed by the former one", b.CA)
 }

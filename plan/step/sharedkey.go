@@ -21,6 +21,8 @@ type SharedKey struct {
 	Owner             string // of the key
 }
 
+func (SharedKey) readsClock() {}
+
 func (s SharedKey) String() string {
 	return fmt.Sprintf("key of %s, from another control plane", s.CA)
 }

@@ -64,6 +64,20 @@ type Handover interface {
 	handsOver()
 }
 
+// Dated is a step that reads the host's clock to decide what is due, or to date what it creates. The agent does not
+// run it after the clock was set.
+type Dated interface {
+	Step
+	readsClock()
+}
+
+// Confidential is a step whose String may have a secret of the operator's.
+type Confidential interface {
+	Step
+	// Redacted returns the text that is stored on hosts.
+	Redacted() string
+}
+
 // Fetcher is a step that fetches content of the bundle.
 type Fetcher interface {
 	Step

@@ -179,7 +179,7 @@ func (p StaticPod) end(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	err := poll.Within(ctx, podEndTimeout, silently, func(ctx context.Context) (string, error) {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort("localhost", strconv.Itoa(p.Port)))
+		conn, err := h.Net().Dial(ctx, "tcp", net.JoinHostPort("localhost", strconv.Itoa(p.Port)))
 		if err == nil {
 			_ = conn.Close()
 		}

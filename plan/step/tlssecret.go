@@ -23,6 +23,8 @@ type TLSSecret struct {
 	Issuer          string `json:",omitempty"` // as of Certificate
 }
 
+func (TLSSecret) readsClock() {}
+
 func (s TLSSecret) String() string {
 	return fmt.Sprintf("certificate in secret %s/%s", s.Namespace, s.Name)
 }

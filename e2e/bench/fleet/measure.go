@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/remote/sshtest"
@@ -124,11 +126,12 @@ func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err
 // peakMemory returns the most bytes that a process has had resident, or 0 if it has ended. ru_maxrss of
 // getrusage(2) would include the memory of this process, which it had before execve.
 func peakMemory(pid int) int64 {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, line, _ := strings.Cut(string(status), "VmHWM:")
-	var kib int64
-	_, _ = fmt.Sscan(line, &kib)
-	return kib << 10
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0
+	}
+	status, _ := process.NewStatus() // empty after an error
+	return int64(status.VmHWM)       //nolint:gosec // far below 2^63
 }
 
 const sharingHosts = 50
