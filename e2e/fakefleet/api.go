@@ -21,8 +21,8 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// ready reports whether the machine's API server answers /readyz.
-func (m *Machine) ready() bool { return m.active(templates.APIServerService) && m.reachesEtcd() }
+// apiReady reports whether the machine's API server answers /readyz.
+func (m *Machine) apiReady() bool { return m.active(templates.APIServerService) && m.reachesEtcd() }
 
 // anyServer returns the control plane to which the machine's balancer connects, or nil.
 func (m *Machine) anyServer() *Machine {
@@ -34,8 +34,8 @@ func (m *Machine) anyServer() *Machine {
 
 // serving returns a control plane on which a service works, or nil.
 func (f *Fleet) serving(unit string) *Machine {
-	for _, m := range f.Machines[:f.options.ControlPlanes] {
-		if m.active(unit) && m.ready() {
+	for _, m := range f.controlPlanes() {
+		if m.active(unit) && m.apiReady() {
 			return m
 		}
 	}

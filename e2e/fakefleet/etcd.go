@@ -72,13 +72,13 @@ func (m *Machine) reachesEtcd() bool { return m.votes() && m.fleet.quorum() }
 func (f *Fleet) settleEtcd() {
 	hasData := func(e *member) bool { return e.on.exists(walDir) }
 	if len(f.members) > 0 && !slices.ContainsFunc(f.members, hasData) {
-		f.members, f.api = nil, steptest.NewAPI(failer{f})
+		f.members, f.api, f.dataLost = nil, steptest.NewAPI(failer{f}), true
 		for _, m := range f.Machines {
 			m.reported = ""
 		}
 	}
 	for range f.options.ControlPlanes + 1 { // each may wait for the one before
-		for _, m := range f.Machines[:f.options.ControlPlanes] {
+		for _, m := range f.controlPlanes() {
 			if m.etcdRuns() && !m.exists(walDir) {
 				m.join()
 			}
@@ -130,7 +130,7 @@ func (m *Machine) newLearner() *member {
 
 func (f *Fleet) memberList() []etcd.Member {
 	var all []etcd.Member
-	for _, m := range f.Machines[:f.options.ControlPlanes] {
+	for _, m := range f.controlPlanes() {
 		e := m.member()
 		if e == nil {
 			continue

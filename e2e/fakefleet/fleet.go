@@ -90,6 +90,9 @@ type Fleet struct {
 	latency    time.Duration
 	members    []*member
 	api        *steptest.API
+	dataLost   bool              // all members of etcd have lost it
+	sharedKeys map[string]string // of Options.From
+	resets     bool              // the goal of Reach is a reset, for which no rule holds
 	violations []string
 	counts     Counts
 }
@@ -156,6 +159,8 @@ func (f *Fleet) Close() error {
 
 // Machine returns a machine by its name, or nil.
 func (f *Fleet) Machine(name string) *Machine { return f.byName[name] }
+
+func (f *Fleet) controlPlanes() []*Machine { return f.Machines[:f.options.ControlPlanes] }
 
 // SetLatency sets the round-trip time between the operator and each host, for new connections.
 func (f *Fleet) SetLatency(d time.Duration) {

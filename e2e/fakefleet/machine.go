@@ -41,6 +41,8 @@ type Machine struct {
 
 	// Guarded by Fleet.mu.
 	off       bool
+	frozen    *frozenDisk // while it is off
+	isolated  bool        // from the operator
 	boots     int
 	units     map[string]*unit
 	users     map[string]bool
@@ -127,10 +129,21 @@ func (m *Machine) destroy() error {
 	return unix.Unmount(m.Root, unix.MNT_DETACH)
 }
 
-// PowerOff ends all programs and connections of the machine. What was written to its disk stays.
+// frozenDisk is the files of a machine at a power cut. Its agent is a goroutine, which still cleans up afterwards.
+type frozenDisk struct {
+	files []savedFile
+	skew  int64
+	err   error
+}
+
+// PowerOff ends all programs and connections of the machine. What was written to its disk until then stays.
 func (m *Machine) PowerOff() {
 	m.fleet.mu.Lock()
 	defer m.fleet.mu.Unlock()
+	if !m.off && !m.fleet.closed {
+		m.frozen = &frozenDisk{skew: m.skew.Load()}
+		m.frozen.files, m.frozen.err = m.saveFiles()
+	}
 	m.off, m.units, m.lane = true, nil, laneState{excused: true}
 	for p := range m.processes {
 		p.kill()
@@ -148,7 +161,19 @@ func (m *Machine) PowerOn() error {
 	if !m.off || m.fleet.closed {
 		return nil
 	}
+	if err := errors.Join(m.frozen.err, m.restoreFiles(m.frozen.files), m.age(time.Duration(m.skew.Load()-m.frozen.skew))); err != nil {
+		return err
+	}
 	return m.boot()
+}
+
+func (m *Machine) reboot() {
+	m.PowerOff()
+	if err := m.PowerOn(); err != nil {
+		m.fleet.mu.Lock()
+		defer m.fleet.mu.Unlock()
+		m.fleet.violate("boot %s: %v", m.Name, err)
+	}
 }
 
 // boot empties /run, gives the kernel its parameters, and starts the units that are enabled.

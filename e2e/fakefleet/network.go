@@ -76,7 +76,7 @@ func refused(address string) error {
 func (m *Machine) connect() (net.Conn, error) {
 	m.fleet.mu.Lock()
 	defer m.fleet.mu.Unlock()
-	if m.off {
+	if m.off || m.isolated {
 		return nil, refused(m.SSH)
 	}
 	// TCP's handshake takes a round trip before the first byte.
@@ -100,6 +100,13 @@ func (m *Machine) Cut() {
 	for w := range m.links {
 		w.cut()
 	}
+}
+
+// Isolate sets whether new connections of the operator fail. The machine still reaches the others.
+func (m *Machine) Isolate(isolated bool) {
+	m.fleet.mu.Lock()
+	defer m.fleet.mu.Unlock()
+	m.isolated = isolated
 }
 
 // Partition drops all further data of the machine's connections, which neither end notices. New ones work.

@@ -81,9 +81,6 @@ func (f *Fleet) Describe(s Shape) error {
 	fmt.Fprintf(&text, "apiVersion: muster/v1\ncluster: %s\nkubernetes: %s\n", cmp.Or(s.Cluster, "fake"), s.Kubernetes)
 	fmt.Fprintf(&text, "backup: {recipients: [%s]}\n", phasestest.Recipient)
 	fmt.Fprintf(&text, "ssh: {user: root, key: %q, knownHosts: %q}\n", f.KeyPath(), f.KnownHostsPath())
-	if len(f.Machines) > 250 && !strings.Contains(s.More, "network:") {
-		text.WriteString("network: {pods: 10.128.0.0/10}\n")
-	}
 	text.WriteString(s.More + "\nhosts:\n")
 	list := func(machines []*Machine, roles string) {
 		for _, m := range machines {
@@ -164,6 +161,9 @@ func (f *Fleet) Reach(ctx context.Context, g cluster.Goal) (plan.Report, error) 
 		return plan.Report{}, err
 	}
 	defer c.Pool.Close()
+	f.mu.Lock()
+	_, f.resets = g.(cluster.Reset)
+	f.mu.Unlock()
 	if converge, is := g.(cluster.Converge); is && converge.Drain.Timeout == 0 {
 		converge.Drain = leave.Drain{Timeout: 5 * time.Minute}
 		g = converge

@@ -78,7 +78,7 @@ func split(line string) []string {
 // Run runs a program of the machine; see host.Exec. One that the model lacks is not installed.
 func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]byte, error) {
 	program, known := map[string]steptest.Program{
-		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.etcdctl, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
+		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.runMusterEtcd, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
 		"sh": p.sh, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
 		"kubernetes": checkSettings, "journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "true": prints(""),
 	}[path.Base(argv[0])]
@@ -86,6 +86,9 @@ func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]b
 		return nil, fmt.Errorf("run %s: %w", argv[0], fs.ErrNotExist)
 	}
 	out, err := program(ctx, stdin, argv)
+	if errors.Is(err, errors.ErrUnsupported) {
+		_ = p.locked(func() error { p.fleet.violate("%v", err); return nil }) // a process that was killed has no effect
+	}
 	return []byte(out), err
 }
 
@@ -221,8 +224,7 @@ func (p *process) kubectl(ctx context.Context, _ io.Reader, argv []string) (stri
 	return string(body), err
 }
 
-// etcdctl is muster-etcd.
-func (p *process) etcdctl(_ context.Context, _ io.Reader, argv []string) (string, error) {
+func (p *process) runMusterEtcd(_ context.Context, _ io.Reader, argv []string) (string, error) {
 	args := slices.DeleteFunc(slices.Clone(argv[1:]), func(arg string) bool {
 		return slices.Contains([]string{"--config", templates.EtcdConfigPath, "-o", "json"}, arg)
 	})
@@ -248,7 +250,7 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 	case "restart":
 		return "", p.restart(ctx, argv[2:]...)
 	case "reboot":
-		time.AfterFunc(100*time.Millisecond, p.Reboot)
+		time.AfterFunc(100*time.Millisecond, p.reboot)
 		return "", nil
 	case "is-active":
 		var out strings.Builder
@@ -267,14 +269,4 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 		}
 		return p.write(backupPath, 0o600, p.now().Format(time.RFC3339))
 	})
-}
-
-// Reboot turns the machine off and on again.
-func (m *Machine) Reboot() {
-	m.PowerOff()
-	if err := m.PowerOn(); err != nil {
-		m.fleet.mu.Lock()
-		defer m.fleet.mu.Unlock()
-		m.fleet.violate("boot %s: %v", m.Name, err)
-	}
 }

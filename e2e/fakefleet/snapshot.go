@@ -51,17 +51,8 @@ func (f *Fleet) Snapshot() (*Snapshot, error) {
 		for name, u := range m.units {
 			saved.units[name] = *u
 		}
-		err := m.walk(func(name string, info fs.FileInfo) (err error) {
-			file := savedFile{name: name, info: info}
-			if info.Mode().IsRegular() {
-				file.content = m.read(name)
-			} else if !info.IsDir() {
-				file.content, err = os.Readlink(m.path(name))
-			}
-			saved.files = append(saved.files, file)
-			return err
-		})
-		if err != nil {
+		var err error
+		if saved.files, err = m.saveFiles(); err != nil {
 			return nil, err
 		}
 		s.machines = append(s.machines, saved)
@@ -69,13 +60,36 @@ func (f *Fleet) Snapshot() (*Snapshot, error) {
 	return s, nil
 }
 
+func (m *Machine) saveFiles() (files []savedFile, err error) {
+	err = m.walk(func(name string, info fs.FileInfo) (err error) {
+		file := savedFile{name: name, info: info}
+		if info.Mode().IsRegular() {
+			file.content = m.read(name)
+		} else if !info.IsDir() {
+			file.content, err = os.Readlink(m.path(name))
+		}
+		files = append(files, file)
+		return err
+	})
+	return files, err
+}
+
 func (m *Machine) restore(saved savedMachine) error {
 	m.units, m.users, m.boots, m.reported = map[string]*unit{}, maps.Clone(saved.users), saved.boots, saved.reported
 	for name, u := range saved.units {
 		m.units[name] = &u
 	}
-	var errs []error
-	for _, file := range saved.files {
+	return m.restoreFiles(saved.files)
+}
+
+// restoreFiles replaces all files of the machine.
+func (m *Machine) restoreFiles(files []savedFile) error {
+	present, err := os.ReadDir(m.Root)
+	errs := []error{err}
+	for _, entry := range present {
+		errs = append(errs, os.RemoveAll(m.path(entry.Name())))
+	}
+	for _, file := range files {
 		switch path, mode := m.path(file.name), file.info.Mode(); {
 		case mode.IsDir():
 			errs = append(errs, os.MkdirAll(path, mode.Perm()))
@@ -85,7 +99,7 @@ func (m *Machine) restore(saved savedMachine) error {
 			errs = append(errs, os.Symlink(file.content, path))
 		}
 	}
-	for _, file := range saved.files {
+	for _, file := range files {
 		errs = append(errs, m.touch(file.name, file.info.ModTime()))
 	}
 	return errors.Join(errs...)
@@ -95,7 +109,7 @@ func (f *Fleet) restoreCluster(s *Snapshot) {
 	if s == nil {
 		return
 	}
-	f.api = s.api.Clone(failer{f})
+	f.api, f.sharedKeys = s.api.Clone(failer{f}), f.Machines[0].sharedKeys()
 	for _, name := range s.members {
 		f.members = append(f.members, &member{on: f.byName[name], started: true})
 	}

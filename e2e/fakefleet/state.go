@@ -66,8 +66,7 @@ func (f *Fleet) State() (State, error) {
 		errs = append(errs, d.files(m))
 		d.state[m.Name+" users"] = strings.Join(slices.Sorted(maps.Keys(m.users)), " ")
 		for name, u := range m.units {
-			current, _ := m.inputs(name)
-			d.state[m.Name+" unit "+name] = fmt.Sprintf("active: %t, on its current files: %t", u.active, u.inputs == current)
+			d.state[m.Name+" unit "+name] = u.version
 		}
 	}
 	for _, e := range f.members {
@@ -75,14 +74,14 @@ func (f *Fleet) State() (State, error) {
 	}
 	for _, path := range f.api.Paths() {
 		text, err := json.Marshal(f.api.Object(path))
-		d.state["object "+path], errs = passing.ReplaceAllString(string(text), ""), append(errs, err)
+		d.state["object "+path], errs = volatile.ReplaceAllString(string(text), ""), append(errs, err)
 	}
 	return d.state, errors.Join(errs...)
 }
 
 var (
-	// passing matches the fields of nodes and budgets that differ with their past.
-	passing = regexp.MustCompile(`"bootID":"[^"]*"|"muster/certificates":"(\\.|[^"])*"|,"status":\{"currentHealthy[^}]*\}`)
+	// volatile matches the fields of nodes and budgets that differ with their past.
+	volatile = regexp.MustCompile(`"bootID":"[^"]*"|"muster/certificates":"(\\.|[^"])*"|,"status":\{"currentHealthy[^}]*\}`)
 	// generation matches the two directories of a certificate and its key, which take turns.
 	generation = regexp.MustCompile(`(\.pair/|^)[12](/|$)`)
 	pemBlock   = regexp.MustCompile(`(?s)-----BEGIN .*?-----END [A-Z ]+-----\n|LS0tLS1CRUdJTi[A-Za-z0-9+/=]+`)
@@ -153,8 +152,8 @@ func (d describer) pem(here string, data []byte) string {
 		if len(issuer) == 0 {
 			issuer = cert.SubjectKeyId
 		}
-		return fmt.Sprintf("[valid: %t, %s %v %v, %s, issuer %s]", time.Now().After(cert.NotBefore) && time.Now().Before(cert.NotAfter),
-			cert.Subject, cert.DNSNames, cert.IPAddresses, key(cert.PublicKey), d.place(here, string(issuer)))
+		return fmt.Sprintf("[valid: %t, %s %v %v, CA: %t, %v, %s, issuer %s]", time.Now().After(cert.NotBefore) && time.Now().Before(cert.NotAfter),
+			cert.Subject, cert.DNSNames, cert.IPAddresses, cert.IsCA, cert.ExtKeyUsage, key(cert.PublicKey), d.place(here, string(issuer)))
 	}
 	if public, err := x509.ParsePKIXPublicKey(block.Bytes); err == nil {
 		return key(public)

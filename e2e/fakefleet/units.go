@@ -172,6 +172,11 @@ func (p *process) restart(ctx context.Context, names ...string) error {
 // Remove stops and disables a unit; see host.Units.
 func (p *process) Remove(ctx context.Context, name string) error {
 	return p.change(ctx, "stop "+name, func() error {
+		had := p.fleet.quorum()
+		if !p.fleet.resets {
+			p.checkLane(name)
+			defer p.checkQuorum(had)
+		}
 		delete(p.units, name)
 		p.fleet.settle(p.Machine)
 		if err := os.Remove(p.path(wantsDir + "/" + name)); !errors.Is(err, fs.ErrNotExist) {

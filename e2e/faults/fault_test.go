@@ -46,6 +46,11 @@ func kinds() []kind {
 		{name: "cut", begin: func(_ *injector, f fault) error { f.victim.Cut(); return nil }},
 		{name: "silent cut", atLeast: unnoticed, begin: func(_ *injector, f fault) error { f.victim.Partition(); return nil }},
 		{
+			name:  "unreachable host",
+			begin: func(_ *injector, f fault) error { f.victim.Isolate(true); f.victim.Cut(); return nil },
+			end:   func(_ *injector, f fault) error { f.victim.Isolate(false); return nil },
+		},
+		{
 			name:  "full disk",
 			begin: func(_ *injector, f fault) error { return f.victim.FillDisk(f.size) },
 			end:   func(_ *injector, f fault) error { return f.victim.FreeDisk() },

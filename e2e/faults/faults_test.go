@@ -26,7 +26,7 @@ import (
 
 var (
 	first = flag.Uint64("seed", 1, "the first seed")
-	seeds = flag.Uint64("seeds", 5, "how many seeds are tested")
+	seeds = flag.Uint64("seeds", 10, "how many seeds are tested")
 	only  = flag.String("story", "", "test only the seeds of stories with this in their name")
 )
 
@@ -80,7 +80,11 @@ type suite struct {
 
 func TestFaults(t *testing.T) {
 	if os.Getenv(inNamespace) == "" {
-		t.Skip("the disks of the hosts need a mount namespace, which this user may not create")
+		stop := t.Skip
+		if *seeds > uint64(len(stories())) { // they were asked for
+			stop = t.Fatal
+		}
+		stop("the disks of the hosts need a mount namespace, which this user may not create")
 	}
 	s, all := suite{t, fakefleet.TempDir(t), map[string]outcome{}, map[string]int{}}, stories()
 	for seed := *first; seed < *first+*seeds; seed++ {
@@ -239,7 +243,7 @@ func (i *injector) state() fakefleet.State {
 
 // expect ends the test if the fleet has another state, or muster has broken a rule on the way.
 func (i *injector) expect(want fakefleet.State) {
-	if lines := append(i.fleet.Violations(), i.state().Difference(want)...); len(lines) > 0 {
+	if lines := slices.Concat(i.state().Difference(want), i.fleet.Violations(), i.fleet.Problems()); len(lines) > 0 {
 		i.t.Fatalf("%d differences and violations:\n%s", len(lines), strings.Join(lines[:min(len(lines), 10)], "\n"))
 	}
 }

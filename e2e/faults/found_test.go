@@ -23,7 +23,8 @@ func (s suite) testFound() {
 		{"a boot applies kernel parameters", "reset of half an install", "install", "reboot", "w-1", 0, fakefleet.Point{Host: "w-1", What: "sysctl.d/zz-muster.conf", After: true}},
 		{"a signer's clock is stepped", "undo of half a change", "change", "wrong clock", "cp-1", 4, fakefleet.Point{Host: "cp-1", What: "directory /etc/kubernetes/pki/etcd", After: true}},
 	} {
-		s.test(c.title, 0, c.story, func(i *injector, o outcome) []fault {
+		before := s.fired[c.kind]
+		passed := s.test(c.title, 0, c.story, func(i *injector, o outcome) []fault {
 			if o.name != c.in {
 				return nil
 			}
@@ -36,5 +37,8 @@ func (s suite) testFound() {
 			kind := kinds()[slices.IndexFunc(kinds(), func(k kind) bool { return k.name == c.kind })]
 			return []fault{{kind: kind, at: o.points[at], victim: i.fleet.Machine(c.victim), lasts: 20 * time.Second, size: c.size}}
 		})
+		if passed && s.fired[c.kind] == before {
+			s.Errorf("%s: the fault has not happened", c.title)
+		}
 	}
 }
