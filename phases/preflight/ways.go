@@ -43,21 +43,22 @@ func with(inv inventory.Inventory, roles []inventory.Role) []inventory.Host {
 	return slices.DeleteFunc(slices.Clone(inv.Hosts), func(h inventory.Host) bool { return !slices.ContainsFunc(roles, h.Has) })
 }
 
-type pair struct{ from, to inventory.Host }
+type pair struct{ from, to *inventory.Host }
 
 // pairs combines all clients with all servers, or each of some peers with its
 // neighbours, in both directions.
 func pairs(clients, servers []inventory.Host, peers bool) []pair {
 	var all []pair
-	for i, from := range clients {
+	for i := range clients {
+		from := &clients[i]
 		if !peers {
-			for _, to := range servers {
-				all = append(all, pair{from, to})
+			for j := range servers {
+				all = append(all, pair{from, &servers[j]})
 			}
 			continue
 		}
 		for j := 1; j <= min(neighbours, len(clients)-1); j++ {
-			next := clients[(i+j)%len(clients)]
+			next := &clients[(i+j)%len(clients)]
 			all = append(all, pair{from, next}, pair{next, from})
 		}
 	}

@@ -3,6 +3,7 @@
 package ssh
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/hmac"
 	"crypto/sha1"
@@ -10,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,25 +66,34 @@ func mayName(line []byte, names []string) bool {
 func readKnown(files, names []string) ([]record, error) {
 	var all []record
 	for _, file := range files {
-		data, err := os.ReadFile(file)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
+		found, err := scanKnown(file, names)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("read known host keys: %w", err)
 		}
-		number := 0
-		for line := range bytes.Lines(data) {
-			if number++; !mayName(line, names) {
-				continue
-			}
-			marker, hosts, key, _, _, err := xssh.ParseKnownHosts(line)
-			if err == nil {
-				all = append(all, record{marker, hosts, key, file, number})
-			}
-		}
+		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// scanKnown is readKnown for one file, which each host of a fleet reads: it is never in memory as a whole.
+func scanKnown(file string, names []string) ([]record, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var all []record
+	lines := bufio.NewScanner(f)
+	lines.Buffer(nil, math.MaxInt)
+	for number := 1; lines.Scan(); number++ {
+		if !mayName(lines.Bytes(), names) {
+			continue
+		}
+		if marker, hosts, key, _, _, err := xssh.ParseKnownHosts(lines.Bytes()); err == nil {
+			all = append(all, record{marker, hosts, key, file, number})
+		}
+	}
+	return all, lines.Err()
 }
 
 // about returns the records with a marker for a name, as written in known_hosts.

@@ -110,12 +110,16 @@ func (p *pipe) WriteTo(w io.Writer) (n int64, err error) {
 
 // ReadFrom copies r to the pipe until r ends.
 func (p *pipe) ReadFrom(r io.Reader) (n int64, err error) {
-	buf := make([]byte, 32<<10)
+	const largest = 32 << 10
+	buf := make([]byte, 2<<10) // most sessions of a thousand hosts get only short messages
 	for {
 		m, err := r.Read(buf)
 		n += int64(m)
 		if _, werr := p.Write(buf[:m]); werr != nil {
 			return n, werr
+		}
+		if m == len(buf) && m < largest {
+			buf = make([]byte, 2*m)
 		}
 		if err == io.EOF {
 			return n, nil
