@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ type Bundle struct {
 	files     fs.FS
 	artifacts []Artifact // sorted by name
 	index     v1.Hash
+	held      *os.File // see Hold
 }
 
 // Open reads the index and all manifests of the bundle at path, a directory or a file that

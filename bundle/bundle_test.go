@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -336,4 +337,27 @@ func TestWrite(t *testing.T) {
 	if b, err = bundle.Open(dir); err != nil || len(b.Artifacts()) != 2 {
 		t.Errorf("a failed write changed the bundle: %v", err)
 	}
+}
+
+// `muster bundle build` ran while `muster init` used the bundle.
+func TestWriteLeavesHeldBlobs(t *testing.T) {
+	dir := t.TempDir()
+	all := artifacts(t, dir)
+	if err := bundle.Write(dir, all); err != nil {
+		t.Fatal(err)
+	}
+	b, err := bundle.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Hold()
+	if err := bundle.Write(dir, all[:2]); err != nil {
+		t.Fatal(err)
+	}
+	file, err := b.OpenFile(all[2].Files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	file.Close()
+	runtime.KeepAlive(b)
 }

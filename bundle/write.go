@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/muster-project/muster/internal/atomicfile"
 )
 
 // Write turns dir, which already holds the blobs, into the bundle of artifacts,
-// and removes unused blobs. It replaces the index last and atomically: until then
+// and removes unused blobs unless a Bundle holds them. It replaces the index last and atomically: until then
 // dir is the old bundle. The caller must prevent concurrent writes.
 func Write(dir string, artifacts []Artifact) error {
 	index, err := EncodeIndex(artifacts)
@@ -48,7 +49,28 @@ func Write(dir string, artifacts []Artifact) error {
 	return removeUnneeded(dir, needed)
 }
 
+// Hold keeps Write, in any process, from removing the blobs of the bundle as long as the Bundle is reachable: a run
+// reads them for minutes. It does nothing on a file system without locks, and is called before b is shared.
+func (b *Bundle) Hold() { b.held, _ = lock(b.path, syscall.LOCK_SH) }
+
+// lock opens a file or directory, and locks it until it is closed; see flock(2).
+func lock(path string, how int) (*os.File, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), how); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
 func removeUnneeded(dir string, needed map[string]bool) error {
+	if f, err := lock(dir, syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		defer f.Close()
+	} else if errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil // the next Write removes them
+	}
 	blobs := filepath.Join(dir, "blobs", "sha256")
 	entries, err := os.ReadDir(blobs)
 	if err != nil {
