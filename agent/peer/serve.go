@@ -127,13 +127,13 @@ func (s *share) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer blob.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = io.CopyBuffer(patient{w}, blob, make([]byte, 256<<10)) // the receiver reports an incomplete blob
+	_, _ = io.CopyBuffer(extendingWriter{w}, blob, make([]byte, 256<<10)) // the receiver reports an incomplete blob
 }
 
-// patient allows clientTimeout for each write, instead of for the whole answer.
-type patient struct{ w http.ResponseWriter }
+// extendingWriter allows clientTimeout for each write, instead of for the whole answer.
+type extendingWriter struct{ w http.ResponseWriter }
 
-func (p patient) Write(b []byte) (int, error) {
+func (p extendingWriter) Write(b []byte) (int, error) {
 	if err := http.NewResponseController(p.w).SetWriteDeadline(time.Now().Add(clientTimeout)); err != nil {
 		return 0, err
 	}
