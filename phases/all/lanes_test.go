@@ -62,6 +62,58 @@ func TestLanesInEveryState(t *testing.T) {
 	}
 }
 
+// layouts returns the inventories of all valid clusters of some hosts, by their roles.
+func layouts(hosts int) map[string][]string {
+	found := map[string][]string{}
+	var extend func(roles []string)
+	extend = func(roles []string) {
+		if len(roles) < hosts {
+			for _, next := range []string{"control-plane", "control-plane, etcd", "worker, etcd"} {
+				extend(append(slices.Clone(roles), next))
+			}
+			return
+		}
+		name, lines := strings.Join(roles, " | "), []string{"hosts:"}
+		for i, r := range roles {
+			lines = append(lines, fmt.Sprintf("- {name: h-%d, address: 192.0.2.%[1]d, roles: [%s]}", i+1, r))
+		}
+		if strings.Contains(name, "control-plane") && strings.Count(name, "etcd")%2 == 1 {
+			found[name] = lines
+		}
+	}
+	extend(nil)
+	return found
+}
+
+// A second apply was refused if the first control plane had no member of etcd, and another one had.
+func TestLanesInEveryLayout(t *testing.T) {
+	for hosts := 2; hosts <= 4; hosts++ {
+		for name, lines := range layouts(hosts) {
+			check := func(state string, change func(*phases.Cluster)) {
+				c, nodes := running(t, lines)
+				change(&c)
+				p, err := all.Plan(c)
+				if err == nil && state == "all run" {
+					err = all.Upgrade{Nodes: nodes, Drained: nodes}.Order(c, p).Check()
+				}
+				if err != nil {
+					t.Errorf("%s, %s: %v", name, state, err)
+				}
+			}
+			check("all run", func(*phases.Cluster) {})
+			for i := range hosts {
+				host := fmt.Sprint("h-", i+1)
+				check(host+" is new", func(c *phases.Cluster) { c.Facts[host] = facts.Facts{} })
+				check(host+" is down", func(c *phases.Cluster) {
+					f := c.Facts[host]
+					f.Serves = false
+					c.Facts[host], c.Down = f, []string{host}
+				})
+			}
+		}
+	}
+}
+
 // readyAfter is how long a node takes to be Ready.
 const readyAfter = 10 * time.Second
 

@@ -34,12 +34,16 @@ func (Phase) Name() string { return "etcd" }
 func (Phase) About() string { return "run the members of etcd, with mutual TLS" }
 
 // Before returns the tasks that the API server of a host waits for: its own member,
-// which is ready when there is a quorum, or all members.
+// which is ready when there is a quorum, or all members. One that runs does not wait for
+// running members on other control planes: their services may wait for it, and only one
+// of the two hosts has a slot at a time.
 func Before(c phases.Cluster, h inventory.Host) []plan.ID {
 	if h.Has(inventory.Etcd) {
 		return ids([]inventory.Host{h})
 	}
-	return ids(c.WithRole(inventory.Etcd))
+	return ids(slices.DeleteFunc(c.WithRole(inventory.Etcd), func(member inventory.Host) bool {
+		return c.Facts[h.Name].Serves && c.Facts[member.Name].Member && member.Has(inventory.ControlPlane)
+	}))
 }
 
 func ids(hosts []inventory.Host) []plan.ID {
