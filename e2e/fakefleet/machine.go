@@ -228,8 +228,13 @@ func (m *Machine) SetClock(ahead time.Duration) error {
 	return m.age(ahead - time.Duration(m.skew.Swap(int64(ahead))))
 }
 
-// FillDisk leaves a number of pages of the machine's disk free; see Options.OwnDisks.
+// FillDisk leaves a number of pages of the machine's disk free; see Options.OwnDisks. Nothing fills that of a machine that is off.
 func (m *Machine) FillDisk(pages int) error {
+	m.fleet.mu.Lock()
+	defer m.fleet.mu.Unlock()
+	if m.off {
+		return nil
+	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(m.Root, &st); err != nil {
 		return err
