@@ -21,6 +21,7 @@ func (s suite) testFound() {
 	}{
 		{"a member fails before another one is restarted", "new bundle", "new bundle", "reboot", "cp-1", 0, fakefleet.Point{Host: "cp-2", What: "as muster-etcd", After: true}},
 		{"a boot applies kernel parameters", "reset of half an install", "install", "reboot", "w-1", 0, fakefleet.Point{Host: "w-1", What: "sysctl.d/zz-muster.conf", After: true}},
+		{"kubelets get certificates from a clock that is ahead", "install", "install", "wrong clock", "cp-1", 2, fakefleet.Point{Host: "w-1", What: "unit kubelet.service"}},
 		{"a signer's clock is stepped", "undo of half a change", "change", "wrong clock", "cp-1", 4, fakefleet.Point{Host: "cp-1", What: "directory /etc/kubernetes/pki/etcd", After: true}},
 	} {
 		before := s.fired[c.kind]

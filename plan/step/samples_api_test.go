@@ -137,6 +137,7 @@ func servingSamples() []sample {
 		}
 	}
 	trusted := func(w world) { trustIn(w, pki.KubeletServing, ca) }
+	early := func(w world) { whileAhead(w, from(pki.KubeletServing)) }
 	return []sample{
 		{
 			kind: "serving-from",
@@ -147,7 +148,8 @@ func servingSamples() []sample {
 			},
 			follows: from(pki.KubeletServing),
 			corrupt: map[string]func(world){
-				"truncated": func(w world) { truncate(w, cert) },
+				"truncated":     func(w world) { truncate(w, cert) },
+				"not valid yet": early,
 				"other CA": func(w world) {
 					w.Upstream.NewCA(pki.KubeletServing)
 					trusted(w)
@@ -165,10 +167,18 @@ func servingSamples() []sample {
 			fulfil: from(pki.KubeletServing),
 			corrupt: map[string]func(world){
 				"gone": func(w world) { w.Remove(cert) }, "other CA": from(pki.Etcd), "expired": func(w world) { w.Clock = w.Clock.Add(2 * time.Hour) },
+				"not valid yet": early,
 			},
 			silence: func(w world) { w.Remove(ca) },
 		},
 	}
+}
+
+// whileAhead calls sign while the clock is two days ahead.
+func whileAhead(w world, sign func(world)) {
+	w.Clock = w.Clock.Add(48 * time.Hour)
+	sign(w)
+	w.Clock = w.Clock.Add(-48 * time.Hour)
 }
 
 func identitySample() sample {
@@ -182,6 +192,7 @@ func identitySample() sample {
 		},
 		corrupt: map[string]func(world){
 			"gone":            func(w world) { w.Remove(kubeletCert) },
+			"not valid yet":   func(w world) { whileAhead(w, func(w world) { certify(w, kubeletCert, pki.Kubelet("cp-1")) }) },
 			"truncated":       func(w world) { truncate(w, kubeletCert) },
 			"expired":         func(w world) { w.Clock = w.Clock.Add(2 * pki.LeafValidity) },
 			"no kubeconfig":   func(w world) { w.Remove(config) },

@@ -18,22 +18,26 @@ import (
 const KubeletServingCert = "/var/lib/kubelet/pki/kubelet-server-current.pem"
 
 // ServingFrom removes a kubelet's serving certificate if it was not signed by the CA in
-// CAPath. The kubelet requests a new one when it starts, and the next step.Unit restarts it. It
-// would not replace the certificate by
-// itself, as it does not check which CA has signed it.
+// CAPath, or is not valid now, as one that was signed while a control plane's clock was wrong. The
+// kubelet requests a new one when it starts, and the next step.Unit restarts it. By itself it checks
+// neither which CA has signed the certificate, nor whether its time has begun.
 type ServingFrom struct {
 	CAPath string
 	Issuer string `json:",omitempty"` // as that of Certificate
 }
 
+func (ServingFrom) readsClock() {}
+
 func (s ServingFrom) String() string {
-	return "no serving certificate of the kubelet from another CA than " + s.CAPath
+	return "no serving certificate of the kubelet that is invalid for " + s.CAPath
 }
 
-// Touches returns the link that Do removes.
-func (s ServingFrom) Touches() []Touch { return paths(KubeletServingCert) }
+// Touches returns the link that Do removes, and the kubelet's unit.
+func (s ServingFrom) Touches() []Touch {
+	return append(paths(KubeletServingCert), Touch{Kind: TouchUnit, Name: templates.KubeletService})
+}
 
-// Done reports whether there is no certificate, or the CA has signed it.
+// Done reports whether there is no certificate, or a valid one.
 func (s ServingFrom) Done(_ context.Context, h *host.Host) (bool, error) {
 	cert, right, err := servingCert(h, s.CAPath, s.Issuer)
 	return err == nil && (cert == nil || right), err
@@ -64,10 +68,9 @@ func (s Serves) Do(context.Context, *host.Host) error { return never(s) }
 
 // Done reads the certificate once.
 func (s Serves) Done(_ context.Context, h *host.Host) (bool, error) {
-	cert, right, err := servingCert(h, s.CAPath, s.Issuer)
-	right = right && expires(cert).After(h.Now())
+	_, right, err := servingCert(h, s.CAPath, s.Issuer)
 	if err == nil && !right {
-		err = fmt.Errorf("%s is missing, expired or not signed by the CA in %s: muster-approver on the control-plane host approves the kubelet's request (kubectl get csr), kube-controller-manager signs it",
+		err = fmt.Errorf("%s is missing, expired, not valid yet or not signed by the CA in %s: muster-approver on the control-plane host approves the kubelet's request (kubectl get csr), kube-controller-manager signs it",
 			KubeletServingCert, s.CAPath)
 	}
 	return right, err
@@ -79,7 +82,7 @@ func (s Serves) Explain(ctx context.Context, h *host.Host) []string {
 }
 
 // servingCert returns the serving certificate, PEM, or nil if there is none, and whether
-// the CA has signed it.
+// the CA has signed it and it is valid now.
 func servingCert(h *host.Host, caPath, issuer string) (cert []byte, right bool, err error) {
 	ca, err := os.ReadFile(h.Path(caPath))
 	if err != nil {
@@ -89,16 +92,13 @@ func servingCert(h *host.Host, caPath, issuer string) (cert []byte, right bool, 
 	if err != nil || pair == nil {
 		return nil, false, err
 	}
-	return pair[0], signedBy(pair[0], ca, issuer), nil
+	return pair[0], signedBy(pair[0], ca, issuer) && validAt(pair[0], h.Now()), nil
 }
 
-// expires returns the end of the first certificate of a file, or zero if there is none.
-func expires(certPEM []byte) time.Time {
+// validAt reports whether the first certificate of a file is valid at a time.
+func validAt(certPEM []byte, now time.Time) bool {
 	cert, err := firstCert(certPEM)
-	if err != nil {
-		return time.Time{}
-	}
-	return cert.NotAfter
+	return err == nil && !now.Before(cert.NotBefore) && now.Before(cert.NotAfter)
 }
 
 // signedBy reports whether a CA has signed the first certificate of a file: the one with the

@@ -74,14 +74,14 @@ func (u Unit) Done(ctx context.Context, h *host.Host) (bool, error) {
 }
 
 // Restarts reports whether the unit is running and would be restarted, because its
-// inputs have changed since it was started, or are going to.
+// inputs have changed since it was started, or are going to, or an earlier step touches the unit itself.
 func (u Unit) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool, error) {
 	state, err := h.Units.State(ctx, u.Name)
 	if err != nil || !state.Active {
 		return false, err
 	}
 	for _, t := range planned {
-		if t.Kind == TouchPath && slices.Contains(u.inputs(), t.Name) {
+		if t.Kind == TouchPath && slices.Contains(u.inputs(), t.Name) || t.Kind == TouchUnit && t.Name == u.Name {
 			return true, nil
 		}
 	}
