@@ -108,7 +108,7 @@ func (u *user) eventsLost(t *testing.T) {
 
 // asAdmin runs kubectl on a control plane, with its API server or its balancer.
 func (u *user) asAdmin(t *testing.T, machine, port, arguments string) (string, error) {
-	return u.lab.Run(t.Context(), machine, "cd /etc/kubernetes/pki; /opt/muster/bin/kubectl --cache-dir= --request-timeout=20s --certificate-authority=ca.crt "+
+	return u.lab.Run(t.Context(), machine, "cd /etc/kubernetes/pki; /opt/muster/bin/kubectl --cache-dir=/run/muster/kubectl --request-timeout=20s --certificate-authority=ca.crt "+
 		"--client-certificate=super-admin.crt --client-key=super-admin.key --server=https://127.0.0.1:"+port+" "+arguments)
 }
 
