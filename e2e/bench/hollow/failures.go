@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
@@ -143,6 +144,9 @@ func (b *bench) silence(ctx context.Context, racks []*rack) (string, error) {
 		}
 	}
 	err := b.awaitNodes(ctx)
+	if late := new(poll.TimeoutError); errors.As(err, &late) {
+		return "**" + late.Error() + "**", nil
+	}
 	return fmt.Sprintf("ready %.0f s after the return", time.Since(begun).Seconds()), err
 }
 

@@ -21,6 +21,7 @@ func main() { os.Exit(program.Main("hollow", run)) }
 
 type options struct {
 	rack, most, pods int
+	failing          int
 	window           time.Duration
 	compare          bool
 	out, lab         string
@@ -32,6 +33,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.SetOutput(errOut)
 	flags.IntVar(&o.rack, "rack", 20, "nodes in each rack")
 	flags.IntVar(&o.most, "most", 400, "nodes at most; there are fewer if this computer is busy before")
+	flags.IntVar(&o.failing, "failing", 60, "nodes of the cluster with the failures, which has to leave some of the CPU free")
 	flags.IntVar(&o.pods, "pods", 3, "pods for each node")
 	flags.DurationVar(&o.window, "window", 15*time.Second, "how long each number of nodes, and the client that lists, are measured")
 	flags.BoolVar(&o.compare, "compare", true, "repeat two of the failures without muster's protection")
@@ -40,8 +42,8 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if o.rack < 1 || o.most < 2*o.rack || o.pods < 1 || o.window < time.Second || flags.NArg() > 0 {
-		return errors.New("want a -rack and -pods of at least 1, -most of at least two racks, a -window of at least 1s, and no arguments")
+	if o.rack < 1 || min(o.most, o.failing) < 2*o.rack || o.failing%o.rack != 0 || o.pods < 1 || o.window < time.Second || flags.NArg() > 0 {
+		return errors.New("want a -rack and -pods of at least 1, -most and -failing of at least two whole racks, a -window of at least 1s, and no arguments")
 	}
 	where, err := document.Here(ctx)
 	if err != nil {

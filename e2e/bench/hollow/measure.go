@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -55,14 +56,33 @@ type point struct {
 	sample
 }
 
+// measure uses two clusters: the failures would leave their memory in the curve.
 func measure(ctx context.Context, o options, progress io.Writer) (r results, err error) {
+	err = withCluster(ctx, o, progress, func(b *bench) (err error) {
+		if err = b.grow(ctx, o.failing/o.rack); err == nil {
+			r.failures, err = b.failures(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	err = withCluster(ctx, o, progress, func(b *bench) (err error) {
+		r.curve, err = b.curve(ctx)
+		return err
+	})
+	return r, err
+}
+
+// withCluster calls use with a new control plane.
+func withCluster(ctx context.Context, o options, progress io.Writer, use func(*bench) error) (err error) {
 	b := &bench{options: o}
 	if b.dir, err = os.MkdirTemp("", "hollow"); err != nil {
-		return r, err
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
 	if err := buildRack(ctx, filepath.Join(b.dir, "rack")); err != nil {
-		return r, err
+		return err
 	}
 	b.Cluster, err = labcluster.Up(ctx, lab.Spec{Name: o.lab, Machines: []lab.Machine{{Name: plane, Roles: []string{"control-plane", "etcd"}, MemoryMiB: 6144}}}, progress)
 	defer func() {
@@ -72,16 +92,12 @@ func measure(ctx context.Context, o options, progress io.Writer) (r results, err
 		err = errors.Join(err, b.Down(ctx))
 	}()
 	if err != nil {
-		return r, err
+		return err
 	}
 	if err := b.install(ctx); err != nil {
-		return r, err
+		return err
 	}
-	if r.curve, err = b.curve(ctx); err != nil {
-		return r, err
-	}
-	r.failures, err = b.failures(ctx)
-	return r, err
+	return use(b)
 }
 
 // install creates the cluster, a Deployment without pods, and the object that probes write.
@@ -199,20 +215,14 @@ func (b *bench) awaitPods(ctx context.Context) error {
 	})
 }
 
-// await repeats a check until it passes.
+// await repeats a check until it passes. After settleTimeout it returns a *poll.TimeoutError.
 func (b *bench) await(ctx context.Context, check func() error) error {
-	for end := time.Now().Add(settleTimeout); ; {
-		problem := check()
-		if problem == nil {
-			return nil
+	return poll.Within(ctx, settleTimeout, func(string) {}, func(context.Context) (string, error) {
+		if problem := check(); problem != nil {
+			return problem.Error(), b.crashed()
 		}
-		if time.Now().After(end) {
-			return fmt.Errorf("after %s: %w", settleTimeout, problem)
-		}
-		if err := b.wait(ctx, 2*time.Second); err != nil {
-			return errors.Join(err, problem)
-		}
-	}
+		return "", nil
+	})
 }
 
 // wait returns after some time, with an error if a rack has ended meanwhile.

@@ -44,10 +44,10 @@ func render(where document.Place, o options, r results) []byte {
 	}
 	b.WriteString("\nThe last two rows are not measured: they continue a straight line through the others. Real nodes have more pods and larger objects, and the watches of all\n" +
 		"Nodes grow with the square of their number, so the memory is a lower bound. System calls cost many times more in the lab than on hardware. Latency follows\nfrom how busy the CPUs are, and has no such line.\n\n")
-	fmt.Fprintf(&b, "Failures with %d nodes, whose pods are evicted %s after their node was found silent. The client requests %d lists at a time. \"Kubernetes'\" is the same\n"+
+	fmt.Fprintf(&b, "Failures in a cluster of %d nodes, whose pods are evicted %s after their node was found silent. The client requests %d lists at a time. \"Kubernetes'\" is the same\n"+
 		"cluster without muster's priority levels, and with a control plane that counts as a node.\n\n"+
 		"| failure | settings | failed probes | median, ms | p99, ms | healthy pods evicted | healthy nodes not ready | API server, MiB | |\n|---|---|---|---|---|---|---|---|---|\n",
-		r.curve[len(r.curve)-1].nodes, evictionTimeout, listers)
+		o.failing, evictionTimeout, listers)
 	for _, f := range r.failures {
 		settings := "Kubernetes'"
 		if f.protected {
