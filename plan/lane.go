@@ -177,21 +177,43 @@ func (p Plan) mayWait(t Task) bool {
 // RepairFirst returns the plan without the needs that would block the repair of hosts
 // that are down. These are needs for tasks of other hosts that may wait for a slot of
 // the same lane, as the hosts that are down hold the slots. The other hosts are
-// working, so the repair does not depend on their tasks.
+// working, so the repair does not depend on their tasks. Tasks that follow the repair, such
+// as the stages of a new key for Secrets, keep their needs.
 func (p Plan) RepairFirst() Plan {
 	byID := make(map[ID]Task, len(p.Tasks))
 	for _, t := range p.Tasks {
 		byID[t.ID()] = t
 	}
+	repairs := p.repairs(byID)
 	p.Tasks = slices.Clone(p.Tasks)
 	for i, t := range p.Tasks {
 		for lane, slots := range p.Slots {
-			if slices.Contains(slots.Down, t.About()) {
+			if repairs[t.ID()] && slices.Contains(slots.Down, t.About()) {
 				p.Tasks[i].Needs = slices.DeleteFunc(slices.Clone(p.Tasks[i].Needs), func(n ID) bool { return p.mayWaitFor(seat{lane, t.About()}, n, byID) })
 			}
 		}
 	}
 	return p
+}
+
+// repairs returns the tasks that hosts which are down have in their lanes, and all that these need.
+func (p Plan) repairs(byID map[ID]Task) map[ID]bool {
+	found := make(map[ID]bool)
+	var visit func(ID)
+	visit = func(id ID) {
+		if !found[id] {
+			found[id] = true
+			for _, n := range byID[id].Needs {
+				visit(n)
+			}
+		}
+	}
+	for _, t := range p.Tasks {
+		if slices.Contains(p.Slots[t.Lane].Down, t.About()) {
+			visit(t.ID())
+		}
+	}
+	return found
 }
 
 // mayWaitFor reports whether a task of another host than the one at a seat, or

@@ -114,6 +114,29 @@ func TestLanesInEveryLayout(t *testing.T) {
 	}
 }
 
+// A control plane that was down dropped the former key before the Secrets were written with the new one.
+func TestRepairKeepsTheStagesOfAKey(t *testing.T) {
+	c, _ := running(t, clusters()["three-and-one"])
+	for _, h := range c.ControlPlanes() {
+		f := c.Facts[h.Name]
+		f.Serves, f.Encrypts, f.EncryptionKeys = h.Name != "cp-2", true, []string{"20260101-000000", "20260202-000000"}
+		c.Facts[h.Name] = f
+	}
+	stages := func() (all []plan.Task) {
+		return slices.DeleteFunc(whole(t, c).Tasks, func(t plan.Task) bool { return t.Phase != "secrets" })
+	}
+	want := stages()
+	c.Down = []string{"cp-2"}
+	for i, got := range stages() {
+		if !slices.Equal(got.Needs, want[i].Needs) {
+			t.Errorf("%s needs %v, want %v", got.ID(), got.Needs, want[i].Needs)
+		}
+	}
+	if len(want) == 0 {
+		t.Error("the plan has no stages")
+	}
+}
+
 // readyAfter is how long a node takes to be Ready.
 const readyAfter = 10 * time.Second
 
