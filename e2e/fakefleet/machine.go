@@ -225,7 +225,11 @@ func (m *Machine) age(by time.Duration) error {
 func (m *Machine) SetClock(ahead time.Duration) error {
 	// The time of the boot moves with the clock (fs/proc/stat.c, getboottime64), and those of files do not.
 	// Here the former stays, and the files move the other way.
-	return m.age(ahead - time.Duration(m.skew.Swap(int64(ahead))))
+	err := m.age(ahead - time.Duration(m.skew.Swap(int64(ahead))))
+	m.fleet.mu.Lock()
+	defer m.fleet.mu.Unlock()
+	m.fleet.settle(m) // requests that could not be signed are repeated
+	return err
 }
 
 // FillDisk leaves a number of pages of the machine's disk free; see Options.OwnDisks. Nothing fills that of a machine that is off.

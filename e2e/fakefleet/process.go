@@ -103,7 +103,7 @@ func (p *process) serve(in io.Reader, out io.Writer) error {
 	a := &agent.Agent{Host: h, Journal: journal, Kernel: kernel{}, Version: "fake", Peer: sharing}
 	a.Wrap = func(next protocol.Handler) protocol.Handler { return handler{p, next} }
 	_ = p.locked(func() error { // a process that was killed serves nothing
-		p.lane.excused, p.lane.spared = !p.serves(), false
+		p.lane.excused, p.lane.spared, p.lane.stalled = !p.serves(), false, !p.fleet.quorum()
 		return nil
 	})
 	err = a.Serve(p.life, session)

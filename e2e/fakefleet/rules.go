@@ -80,7 +80,7 @@ func (f failer) Fatalf(format string, args ...any) { f.violate(format, args...) 
 // checkQuorum is called after muster has changed members on the machine. A single member cannot be
 // restarted otherwise, and muster cannot know of one that fails between its question and the restart.
 func (m *Machine) checkQuorum(had bool) {
-	if up, all := m.fleet.voters(); had && all > 1 && !m.lane.spared && !m.fleet.quorum() {
+	if up, all := m.fleet.voters(); had && all > 1 && !m.lane.spared && !m.lane.stalled && !m.fleet.quorum() {
 		m.fleet.violate("quorum: muster has left %d of %d members of etcd, on %s", up, all, m.Name)
 	}
 	if m.member() != nil && !m.votes() { // what the others have found does not excuse what muster does after it
@@ -97,6 +97,7 @@ type laneState struct {
 	// any number of these at a time.
 	excused bool
 	spared  bool // the agent has last found a quorum without the machine's member
+	stalled bool // etcd had no quorum when muster connected: its members may start in any order
 }
 
 // serves reports whether the machine is a node that is Ready, and all its services work.
