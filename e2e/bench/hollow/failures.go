@@ -50,7 +50,8 @@ func (b *bench) failures(ctx context.Context) ([]failure, error) {
 	lost := avalanche{"a rack is lost", b.racks[:1], b.racks[:1], func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks[:1]) }}
 	lists := avalanche{name: "a client lists all pods", cause: b.list}
 	all := avalanche{name: "all nodes are silent, and return at once", stops: b.racks, cause: func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks) }}
-	found, err := b.each(ctx, true, lists, lost, all)
+	// The lists are not the first: the API server estimates their cost from a count of the pods that is up to a minute old.
+	found, err := b.each(ctx, true, lost, lists, all)
 	if err != nil || !b.options.compare {
 		return found, err
 	}

@@ -100,7 +100,7 @@ func withCluster(ctx context.Context, o options, progress io.Writer, use func(*b
 	return use(b)
 }
 
-// install creates the cluster, a Deployment without pods, and the object that probes write.
+// install creates the cluster, a Deployment without pods, and the objects that probes write.
 func (b *bench) install(ctx context.Context) (err error) {
 	// One replica of CoreDNS runs on the control plane, and the others wait for hollow nodes.
 	if err := b.Configure(fmt.Sprintf("size: %d\npodEvictionTimeout: %s\nkubelet: {maxPods: 1}", planned, evictionTimeout), ""); err != nil {
@@ -119,8 +119,10 @@ func (b *bench) install(ctx context.Context) (err error) {
 			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "hollow:1"}}},
 		},
 	}}, metav1.CreateOptions{})
-	_, probeErr := b.api.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}, metav1.CreateOptions{})
-	return errors.Join(err, probeErr, b.readAuthority(ctx))
+	for n := 0; n < probeObjects && err == nil; n++ {
+		_, err = b.api.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: probeName(n)}}, metav1.CreateOptions{})
+	}
+	return errors.Join(err, b.readAuthority(ctx))
 }
 
 func (b *bench) nodes() int { return len(b.racks) * b.options.rack }

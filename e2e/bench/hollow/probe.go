@@ -20,7 +20,12 @@ import (
 const (
 	probeInterval = 200 * time.Millisecond
 	probeTimeout  = 5 * time.Second
+	// probeObjects is so many that no two probes write the same one. The API server would repeat them after each
+	// conflict, and never recover from that load once they overlap.
+	probeObjects = int(probeTimeout/probeInterval) + 5
 )
+
+func probeName(n int) string { return fmt.Sprint("probe-", n%probeObjects) }
 
 // sample is what was measured during some time.
 type sample struct {
@@ -50,9 +55,9 @@ func (b *bench) during(ctx context.Context, f func() error) (s sample, err error
 	var lock sync.Mutex
 	done := make(chan struct{})
 	probes.Go(func() {
-		for {
+		for n := 0; ; n++ {
 			probes.Go(func() {
-				took, ok := b.probe(ctx)
+				took, ok := b.probe(ctx, probeName(n))
 				lock.Lock()
 				defer lock.Unlock()
 				if s.latencies = append(s.latencies, took); !ok {
@@ -79,12 +84,12 @@ func (b *bench) during(ctx context.Context, f func() error) (s sample, err error
 	return s, err
 }
 
-func (b *bench) probe(ctx context.Context) (took time.Duration, ok bool) {
+func (b *bench) probe(ctx context.Context, name string) (took time.Duration, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	begun := time.Now()
 	patch := fmt.Appendf(nil, `{"data":{"time":"%d"}}`, begun.UnixNano())
-	if b.api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(namespace).Resource("configmaps").Name("probe").Body(patch).MaxRetries(0).Do(ctx).Error() != nil {
+	if b.api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(namespace).Resource("configmaps").Name(name).Body(patch).MaxRetries(0).Do(ctx).Error() != nil {
 		return probeTimeout, false
 	}
 	return time.Since(begun), true
