@@ -84,6 +84,8 @@ func laneOf(c phases.Cluster, t plan.Task) plan.Lane {
 		return plan.ControlPlane
 	case t.Phase == controlplane.Phase{}.Name() && !c.Facts[h.Name].Serves && !down:
 		return "" // the only API server waits for new ones before it restarts
+	case t.Phase == controlplane.Phase{}.Name() && controlplane.AwaitsElection(c, h, t.Part):
+		return "" // in the lane, they would be started first on a host that is down
 	case h.Has(inventory.ControlPlane):
 		return plan.ControlPlane
 	}

@@ -137,6 +137,35 @@ func TestRepairKeepsTheStagesOfAKey(t *testing.T) {
 	}
 }
 
+// A worker that becomes a control plane counts as down. Its controllers ran beside those of the first one, which hold no Lease.
+func TestRepairWaitsForLeaderElection(t *testing.T) {
+	c, _ := running(t, clusters()["three-and-one"])
+	first := c.Facts["cp-1"]
+	first.Alone = true
+	c.Facts["cp-1"], c.Facts["cp-2"], c.Facts["cp-3"] = first, facts.Facts{Cluster: c.Cluster(), KubeletRuns: true}, facts.Facts{}
+	c.Down = []string{"cp-2"}
+	tasks := whole(t, c).Tasks
+	for _, part := range []plan.ID{"/control-plane/controllers", "/control-plane/scheduler"} {
+		task := tasks[slices.IndexFunc(tasks, func(t plan.Task) bool { return t.ID() == "cp-2"+part })]
+		if !slices.Contains(task.Needs, "cp-1"+part) {
+			t.Errorf("%s needs only %v", task.ID(), task.Needs)
+		}
+	}
+}
+
+// The API server's task wrote keys again that the stages before had retired.
+func TestRollbackCompletesAKeyLast(t *testing.T) {
+	c, nodes := running(t, clusters()["one-and-two"])
+	f := c.Facts["cp-1"]
+	f.Encrypts, f.EncryptionKeys = true, []string{"20260101-000000", "20260202-000000"}
+	c.Facts["cp-1"] = f
+	p := all.Upgrade{Nodes: nodes, Older: true}.Order(c, whole(t, c))
+	create := p.Tasks[slices.IndexFunc(p.Tasks, func(t plan.Task) bool { return t.ID() == "cp-1/secrets/create" })]
+	if err := p.Check(); err != nil || !slices.Contains(create.Needs, "cp-1/control-plane") {
+		t.Errorf("%s needs %v: %v", create.ID(), create.Needs, err)
+	}
+}
+
 // readyAfter is how long a node takes to be Ready.
 const readyAfter = 10 * time.Second
 

@@ -107,6 +107,9 @@ func (u Upgrade) stageOf(c phases.Cluster, t plan.Task) string {
 	if u.Older && runsInPods(t) && slices.ContainsFunc(t.Steps, isObjectOrRollout) {
 		return pods
 	}
+	if u.Older && t.Phase == (secrets.Phase{}).Name() {
+		return apiServers // whose tasks write the keys as they were when the run began
+	}
 	stage := stageOf(c, t)
 	if u.Silent && (stage == staging || stage == database) {
 		return apiServers

@@ -175,6 +175,11 @@ func elected(c phases.Cluster, h inventory.Host) []plan.ID {
 	return tasks
 }
 
+// AwaitsElection reports whether a part of a host's tasks must not begin before another control plane uses leader election.
+func AwaitsElection(c phases.Cluster, h inventory.Host, part string) bool {
+	return (part == "controllers" || part == "scheduler") && len(elected(c, h)) > 0
+}
+
 func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	programs, err := c.KubernetesPrograms("kube-apiserver", "kubectl")
 	if err != nil {
