@@ -32,9 +32,9 @@ func (s ServingFrom) String() string {
 	return "no serving certificate of the kubelet that is invalid for " + s.CAPath
 }
 
-// Touches returns the link that Do removes, and the kubelet's unit.
+// Touches returns the link that Do removes, and the kubelet's stamp.
 func (s ServingFrom) Touches() []Touch {
-	return append(paths(KubeletServingCert), Touch{Kind: TouchUnit, Name: templates.KubeletService})
+	return paths(KubeletServingCert, stampDir+templates.KubeletService)
 }
 
 // Done reports whether there is no certificate, or a valid one.

@@ -74,14 +74,14 @@ func (u Unit) Done(ctx context.Context, h *host.Host) (bool, error) {
 }
 
 // Restarts reports whether the unit is running and would be restarted, because its
-// inputs have changed since it was started, or are going to, or an earlier step touches the unit itself.
+// inputs have changed since it was started, or are going to, or an earlier step touches its stamp; see mustRestart.
 func (u Unit) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool, error) {
 	state, err := h.Units.State(ctx, u.Name)
 	if err != nil || !state.Active {
 		return false, err
 	}
 	for _, t := range planned {
-		if t.Kind == TouchPath && slices.Contains(u.inputs(), t.Name) || t.Kind == TouchUnit && t.Name == u.Name {
+		if t.Kind == TouchPath && (slices.Contains(u.inputs(), t.Name) || t.Name == stampDir+u.Name) {
 			return true, nil
 		}
 	}
@@ -126,7 +126,8 @@ func (u Unit) Do(ctx context.Context, h *host.Host) error {
 	return h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(want))
 }
 
-// mustRestart makes the next step.Unit of each service restart it although its inputs are the same.
+// mustRestart makes the next step.Unit of each service restart it although its inputs are the same. A step in the task of
+// that Unit has to touch the stamp or an input, or the restart takes no slot of its lane.
 func mustRestart(h *host.Host, units ...string) error {
 	for _, unit := range units {
 		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader("to be restarted")); err != nil {
