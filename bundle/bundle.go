@@ -27,7 +27,8 @@ type Bundle struct {
 	files     fs.FS
 	artifacts []Artifact // sorted by name
 	index     v1.Hash
-	held      *os.File // see Hold
+	others    []string   // paths of the bundles from which it has artifacts
+	held      []*os.File // see Hold
 }
 
 // Open reads the index and all manifests of the bundle at path, a directory or a file that

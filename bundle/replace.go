@@ -26,6 +26,7 @@ func (b *Bundle) WithEtcd(from *Bundle) *Bundle {
 
 func (b *Bundle) with(from *Bundle, taken func(Artifact) bool) *Bundle {
 	merged := *b
+	merged.others = slices.Concat(b.others, from.others, []string{from.path})
 	merged.files = either{b.files, from.files}
 	merged.artifacts = slices.DeleteFunc(slices.Clone(b.artifacts), taken)
 	for _, a := range from.artifacts {

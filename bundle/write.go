@@ -51,7 +51,13 @@ func Write(dir string, artifacts []Artifact) error {
 
 // Hold keeps Write, in any process, from removing the blobs of the bundle as long as the Bundle is reachable: a run
 // reads them for minutes. It does nothing on a file system without locks, and is called before b is shared.
-func (b *Bundle) Hold() { b.held, _ = lock(b.path, syscall.LOCK_SH) }
+func (b *Bundle) Hold() {
+	for _, path := range append([]string{b.path}, b.others...) {
+		if f, err := lock(path, syscall.LOCK_SH); err == nil {
+			b.held = append(b.held, f)
+		}
+	}
+}
 
 // lock opens a file or directory, and locks it until it is closed; see flock(2).
 func lock(path string, how int) (*os.File, error) {
