@@ -4,6 +4,7 @@ package fakefleet
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -124,7 +125,8 @@ func (m *Machine) checkLane(name string) {
 	var down []string
 	for _, other := range lane {
 		if other.lane.down {
-			down = append(down, other.Name)
+			starting := slices.DeleteFunc(slices.Sorted(maps.Keys(other.units)), other.active)
+			down = append(down, fmt.Sprint(other.Name, " ", starting))
 		}
 	}
 	if len(down) >= limit {

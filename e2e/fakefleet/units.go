@@ -68,9 +68,9 @@ func (m *Machine) start(name string) {
 	})
 }
 
-// interrupts reports whether clients notice the restart of a unit.
+// interrupts reports whether clients notice the restart of a unit. Those of the signer and the approver wait or retry.
 func interrupts(name string, u *unit) bool {
-	return !strings.Contains(u.file, "ExecReload=") && !strings.HasSuffix(name, ".timer") && name != templates.SignerService
+	return !strings.Contains(u.file, "ExecReload=") && !strings.HasSuffix(name, ".timer") && name != templates.SignerService && name != templates.ApproverService
 }
 
 // notifies reports whether a service that runs has what it waits for before it is active.
