@@ -3,7 +3,7 @@
 // Package kubelet plans the kubelets: each joins by a client certificate for its
 // own host, renews that itself, and asks the cluster for its serving certificate.
 //
-// On hosts it owns kubelet.service, /var/lib/kubelet, /etc/kubernetes/kubelet.conf,
+// On hosts it owns kubelet.service with its stamp /run/muster/units/kubelet.service, /var/lib/kubelet, /etc/kubernetes/kubelet.conf,
 // 99-kubelet.conf and zz-muster.conf in /etc/systemd/logind.conf.d, /usr/libexec/kubernetes, and the
 // pods' logs in /var/log/pods and /var/log/containers.
 package kubelet

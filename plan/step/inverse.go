@@ -103,7 +103,7 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 }
 
 // isThere reports whether a path exists, or may exist as it cannot be read.
-// mayExist reports whether a file exists, or that cannot be told.
+// mayExist reports whether a file exists, or that is not known.
 func mayExist(h *host.Host, name string) bool {
 	found, err := exists(h, name)
 	return found || err != nil
