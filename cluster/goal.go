@@ -3,8 +3,8 @@
 package cluster
 
 import (
-	"context"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
