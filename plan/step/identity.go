@@ -128,7 +128,7 @@ func (i Identity) kubeconfig(ca []byte) ([]byte, error) {
 // would interfere.
 func kubeletCertUsable(certPEM, caPEM []byte, issuer, user string, now time.Time) bool {
 	cert, err := firstCert(certPEM)
-	return err == nil && signedBy(certPEM, caPEM, issuer) && cert.Subject.CommonName == user && validAt(certPEM, now)
+	return err == nil && trustedAt(cert, caPEM, issuer, now) && cert.Subject.CommonName == user
 }
 
 func firstCert(data []byte) (*x509.Certificate, error) {

@@ -102,8 +102,7 @@ func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided b
 	return "", false
 }
 
-// isThere reports whether a path exists, or may exist as it cannot be read.
-// mayExist reports whether a file exists, or that is not known.
+// mayExist reports whether a path exists, or may exist as it cannot be read.
 func mayExist(h *host.Host, name string) bool {
 	found, err := exists(h, name)
 	return found || err != nil

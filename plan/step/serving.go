@@ -4,6 +4,7 @@ package step
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"time"
@@ -92,13 +93,14 @@ func servingCert(h *host.Host, caPath, issuer string) (cert []byte, right bool, 
 	if err != nil || pair == nil {
 		return nil, false, err
 	}
-	return pair[0], signedBy(pair[0], ca, issuer) && validAt(pair[0], h.Now()), nil
+	parsed, broken := firstCert(pair[0])
+	return pair[0], broken == nil && trustedAt(parsed, ca, issuer, h.Now()), nil
 }
 
-// validAt reports whether the first certificate of a file is valid at a time.
-func validAt(certPEM []byte, now time.Time) bool {
-	cert, err := firstCert(certPEM)
-	return err == nil && !now.Before(cert.NotBefore) && now.Before(cert.NotAfter)
+// trustedAt reports whether a certificate is valid at a time, and a CA has signed it: the one with the
+// ID issuer, or any of caPEM if that is empty.
+func trustedAt(cert *x509.Certificate, caPEM []byte, issuer string, now time.Time) bool {
+	return pki.Signed(cert, caPEM, issuer) && !now.Before(cert.NotBefore) && now.Before(cert.NotAfter)
 }
 
 // signedBy reports whether a CA has signed the first certificate of a file: the one with the
