@@ -157,6 +157,8 @@ func (c *Conn) login(ctx, limited context.Context) (t *transport, locked string,
 		return nil, "", entry.error(h, err)
 	case l.throttled():
 		return nil, "", fail(Busy, errors.New(l.greeting()))
+	case l.proxyThrottled():
+		return nil, "", fail(Busy, l.explain(err))
 	case h.proxy != "" && l.greeting() == "":
 		return nil, "", fail(OtherReason, l.explain(err))
 	case errors.Is(err, io.EOF) || l.failure() != nil:

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -208,6 +209,30 @@ func TestFewSessions(t *testing.T) {
 		}
 		mustContain(t, err.Error(), "MaxSessions")
 	})
+}
+
+// TestProxyCommandThroughABusyBastion: each `ssh -W` is a login of its own, and the bastion takes two at a time.
+func TestProxyCommandThroughABusyBastion(t *testing.T) {
+	bastion, hosts := newReal(t, "", "MaxStartups 2:100:2\n"), newReal(t, "", "")
+	b := bastion.SSH("root", bastion.key, bastion.known)
+	hosts.write(t, "proxy", fmt.Sprintf("ProxyCommand ssh -F none -i %s -o UserKnownHostsFile=%s -p %d -W %%h:%%p root@%s\n", bastion.key.Path, bastion.known, b.Port, b.Host))
+	o := hosts.options()
+	o.ConfigFile = filepath.Join(filepath.Dir(hosts.known), "proxy")
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			c, err := ssh.Dial(t.Context(), hosts.host("root"), o)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			c.Close()
+		})
+	}
+	all.Wait()
+	if n := strings.Count(bastion.Log(), "Accepted publickey"); n != 8 {
+		t.Errorf("%d logins to the bastion, want 8", n)
+	}
 }
 
 // TestTwentyHostsBehindOneBastion logs in to all at once, where the bastion
