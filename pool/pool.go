@@ -65,6 +65,8 @@ type Pool struct {
 	hosts map[string]*host
 	gate  chan struct{}
 
+	config ssh.ConfigCache
+
 	index   sync.Once
 	indexed inventory.Inventory // see listed
 
@@ -132,7 +134,9 @@ func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 			return nil, err
 		}
 		defer leave()
-		return ssh.Dial(ctx, target, p.SSH)
+		options := p.SSH
+		options.Cache = &p.config
+		return ssh.Dial(ctx, target, options)
 	})
 }
 

@@ -62,11 +62,13 @@ var unset = map[string]string{
 // configuration completely: it has conditions, which may run programs.
 type client struct {
 	program string // empty if not installed; then the configuration is not applied
-	config  string // temporary file with the configuration, for one dial
+	text    []byte // of the operator's file and that of the system
 	source  string // the operator's own file, for messages
+	home    string
+	cache   *ConfigCache
 }
 
-// newClient writes the temporary configuration, which close removes.
+// newClient reads the configuration.
 func newClient(o Options) (c client, err error) {
 	if o.Home == "" && o.ConfigFile == "" {
 		return c, nil
@@ -94,13 +96,19 @@ func newClient(o Options) (c client, err error) {
 			}
 		}
 	}
+	c.text, c.home, c.cache = text, o.Home, o.Cache
+	return c, nil
+}
+
+// write writes the configuration with muster's defaults to a temporary file, which the caller deletes.
+func (c client) write() (file string, err error) {
 	last := "Match all"
-	if twice(text, o.Home, 0) {
+	if twice(c.text, c.home, 0) {
 		last = "Match final all" // the first value applies, and the file is read twice
 	}
-	text = fmt.Appendf(text, "\n%s\nUser root\n", last)
-	if o.Home != "" {
-		dir := filepath.Join(o.Home, ".ssh")
+	text := fmt.Appendf(nil, "%s\n%s\nUser root\n", c.text, last)
+	if c.home != "" {
+		dir := filepath.Join(c.home, ".ssh")
 		text = fmt.Appendf(text, "UserKnownHostsFile \"%s/known_hosts\" \"%s/known_hosts2\"\n", dir, dir)
 	}
 	for key, value := range unset {
@@ -108,21 +116,13 @@ func newClient(o Options) (c client, err error) {
 	}
 	f, err := os.CreateTemp("", "muster-ssh-config-")
 	if err != nil {
-		return c, err
+		return "", err
 	}
-	c.config = f.Name()
 	_, err = f.Write(text)
 	if err := errors.Join(err, f.Close()); err != nil {
-		c.close()
-		return c, fmt.Errorf("write a temporary SSH configuration: %w", err)
+		return "", errors.Join(err, os.Remove(f.Name()))
 	}
-	return c, nil
-}
-
-func (c client) close() {
-	if c.config != "" {
-		os.Remove(c.config)
-	}
+	return f.Name(), nil
 }
 
 // readConfig returns the operator's configuration, empty if there is none. It is
@@ -197,7 +197,17 @@ func (c client) ask(ctx context.Context, s inventory.SSH) (settings, error) {
 	if c.program == "" {
 		return settings{}, nil
 	}
-	args := []string{"-G", "-F", c.config}
+	return c.cache.get(c.text, s, func() (settings, error) { return c.run(ctx, s) })
+}
+
+// run is ask without the cache.
+func (c client) run(ctx context.Context, s inventory.SSH) (settings, error) {
+	config, err := c.write()
+	if err != nil {
+		return nil, fmt.Errorf("write a temporary SSH configuration: %w", err)
+	}
+	defer os.Remove(config)
+	args := []string{"-G", "-F", config}
 	if s.User != "" {
 		args = append(args, "-l", s.User)
 	}
@@ -212,7 +222,7 @@ func (c client) ask(ctx context.Context, s inventory.SSH) (settings, error) {
 		return nil, fmt.Errorf("run ssh to read the configuration for %s: %w (a `Match exec` in %s may be waiting)", s.Host, context.Cause(ctx), c.source)
 	}
 	if err != nil {
-		why := strings.ReplaceAll(strings.TrimSpace(string(stderr.bytes())), c.config, c.source)
+		why := strings.ReplaceAll(strings.TrimSpace(string(stderr.bytes())), config, c.source)
 		return nil, fmt.Errorf("read the SSH configuration %s for %s: %w: %s", c.source, s.Host, err, why)
 	}
 	all := settings{}

@@ -22,6 +22,8 @@ type Options struct {
 	// be missing. The program ssh reads it; without that program it is not
 	// applied.
 	ConfigFile string
+	// Cache keeps what ssh has read from the configuration; with nil it is read for each dial.
+	Cache *ConfigCache
 	// Ask asks the operator for the passphrase of a key file, once for all
 	// connections; nil if there is no terminal.
 	Ask func(ctx context.Context, question string) ([]byte, error)

@@ -60,7 +60,6 @@ func route(ctx context.Context, host inventory.Host, o Options) ([]hop, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.close()
 	s := host.SSH
 	s.Host = cmp.Or(s.Host, host.Address.String())
 	hops, err := router{client: c, options: o}.hops(ctx, s, nil, 0)
