@@ -20,9 +20,9 @@ const (
 )
 
 // describeChanges returns the steps of a check that would change something, with their differences, and with unknown
-// also those whose state could not be read.
-func describeChanges(r plan.Report, unknown bool) string {
-	d := description{shown: make(map[string]plan.ID)}
+// also those whose state could not be read. Lines other than those of files are folded; see foldWords.
+func describeChanges(r plan.Report, unknown bool, columns int) string {
+	d := description{shown: make(map[string]plan.ID), columns: columns}
 	for _, equal := range equalTasks(r.Tasks, unknown) {
 		if len(equal) > mostEqualTasks {
 			d.tasks(equal)
@@ -64,26 +64,27 @@ func anyHost(t plan.TaskReport, text string) string {
 // description is the text of a plan's changes.
 type description struct {
 	strings.Builder
-	shown map[string]plan.ID // the first task with a difference, by its signature
+	shown   map[string]plan.ID // the first task with a difference, by its signature
+	columns int                // see foldWords
 }
 
 // tasks adds tasks with equal steps as one.
 func (d *description) tasks(equal []plan.TaskReport) {
 	first := equal[0]
-	fmt.Fprint(d, first.Task.ID())
+	title := string(first.Task.ID())
 	if len(equal) > 1 {
 		var others []string
 		for _, t := range equal[1:] {
 			others = append(others, t.Task.About())
 		}
-		fmt.Fprint(d, ", and the same for ", cluster.ShortList(others))
+		title += ", and the same for " + cluster.ShortList(others)
 	}
-	fmt.Fprintln(d)
+	fmt.Fprintln(d, foldWords(title, d.columns))
 	for i, e := range first.Pending {
 		if e.State == step.Unknown {
 			e.Text += " (not checked)"
 		}
-		fmt.Fprintln(d, "  +", e.Text)
+		fmt.Fprintln(d, foldWords("  + "+e.Text, d.columns))
 		d.differences(equal, i)
 	}
 }

@@ -24,5 +24,15 @@ func TestChangesOfManyHostsAreShort(t *testing.T) {
 			{Text: "client certificate of system:node:" + host},
 		}}, plan.TaskReport{Task: plan.Task{Host: "cp-1", Phase: "kubelet", Part: "label-" + host, For: host}, Pending: []step.Event{{Text: "object /api/v1/nodes/" + host}}})
 	}
-	golden.Equal(t, "plan-1000-hosts.golden", []byte(describeChanges(r, true)))
+	golden.Equal(t, "plan-1000-hosts.golden", []byte(describeChanges(r, true, 0)))
+}
+
+func TestStepsAreFoldedBetweenWordsAndDifferencesAreNot(t *testing.T) {
+	r := plan.Report{Tasks: []plan.TaskReport{{Task: plan.Task{Host: "w-1", Phase: "cert"}, Pending: []step.Event{
+		{Text: "client certificate of system:node:w-1", Difference: "+a line of a file that stays as it is\n"},
+	}}}}
+	want := "w-1/cert\n  + client certificate of\n    system:node:w-1\n      +a line of a file that stays as it is\n"
+	if got := describeChanges(r, true, 30); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
 }

@@ -80,7 +80,7 @@ func printDrift(out io.Writer, d driftJSON) error {
 	for _, t := range d.Report.Tasks {
 		planned[t.Task.About()] = true
 	}
-	text.WriteString(describeChanges(d.Report, false))
+	text.WriteString(describeChanges(d.Report, false, columnsOf(out)))
 	others := make(map[string][]string) // hosts by what is to be said of them
 	for _, name := range slices.Sorted(maps.Keys(d.Drifted)) {
 		if !planned[name] {
@@ -92,7 +92,7 @@ func printDrift(out io.Writer, d driftJSON) error {
 		others[reason] = append(others[reason], name)
 	}
 	for _, what := range slices.Sorted(maps.Keys(others)) {
-		fmt.Fprintf(&text, "%s: %s\n", cluster.ShortList(others[what]), what)
+		fmt.Fprintln(&text, foldWords(cluster.ShortList(others[what])+": "+what, columnsOf(out)))
 	}
 	if d.Err() == nil {
 		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, plural(d.Hosts, "host"))

@@ -111,7 +111,7 @@ func printPlan(out io.Writer, r plan.Report) error {
 		_, err := fmt.Fprintf(out, "Everything is as the inventory says: %d steps are right, nothing would change.\n", r.Unchanged)
 		return err
 	}
-	_, err := fmt.Fprintf(out, "%s%s would change something, %d are right.\n", describeChanges(r, true), plural(changes, "step"), r.Unchanged)
+	_, err := fmt.Fprintf(out, "%s%s would change something, %d are right.\n", describeChanges(r, true, columnsOf(out)), plural(changes, "step"), r.Unchanged)
 	return err
 }
 

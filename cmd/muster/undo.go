@@ -67,7 +67,7 @@ func (s *session) undoLast(ctx context.Context, flags runFlags, dry bool) error 
 	if err != nil {
 		return untouched(err)
 	}
-	if _, err := fmt.Fprint(s.out, describeChanges(preview, true)); err != nil || dry {
+	if _, err := fmt.Fprint(s.out, describeChanges(preview, true, columnsOf(s.out))); err != nil || dry {
 		return errors.Join(err, partial)
 	}
 	s.warnDisruption(have, p)
