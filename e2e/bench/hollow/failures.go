@@ -34,9 +34,9 @@ type failure struct {
 	name      string
 	protected bool // by muster's objects
 	sample
-	evicted int    // pods that were not on a lost rack
-	marked  int    // nodes that ran all the time, and were marked as not ready
-	note    string // on what else happened
+	evicted map[string]int // pods that were not on a lost rack, by Deployment
+	marked  int            // nodes that ran all the time, and were marked as not ready
+	note    string         // on what else happened
 }
 
 // An avalanche causes a failure and returns a note. It stops the racks in stops; the pods of those in loses are not healthy.
@@ -47,9 +47,12 @@ type avalanche struct {
 }
 
 func (b *bench) failures(ctx context.Context) ([]failure, error) {
-	lost := avalanche{"a rack is lost", b.racks[:1], b.racks[:1], func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks[:1]) }}
+	if err := b.grow(ctx, b.options.failing/b.options.rack); err != nil {
+		return nil, err
+	}
+	lost := avalanche{"a rack is lost", b.racks[:1], b.racks[:1], func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks[:1], shortTimeout) }}
 	lists := avalanche{name: "a client lists all pods", cause: b.list}
-	all := avalanche{name: "all nodes are silent, and return at once", stops: b.racks, cause: func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks) }}
+	all := avalanche{name: "all nodes are silent, and return at once", stops: b.racks, cause: func(ctx context.Context) (string, error) { return b.silence(ctx, b.racks, defaultTimeout) }}
 	// The lists are not the first: the API server estimates their cost from a count of the pods that is up to a minute old.
 	found, err := b.each(ctx, true, lost, lists, all)
 	if err != nil || !b.options.compare {
@@ -71,13 +74,13 @@ func (b *bench) each(ctx context.Context, protected bool, all ...avalanche) ([]f
 		}
 		f.protected = protected
 		found = append(found, f)
-		b.Logf("%s (protected: %t): %s; %d healthy pods evicted, %d healthy nodes not ready; %s", f.name, protected, f.sample, f.evicted, f.marked, f.note)
+		b.Logf("%s (protected: %t): %s; healthy pods evicted: %v, %d healthy nodes not ready; %s", f.name, protected, f.sample, f.evicted, f.marked, f.note)
 	}
 	return found, nil
 }
 
 func (b *bench) one(ctx context.Context, a avalanche) (failure, error) {
-	f := failure{name: a.name}
+	f := failure{name: a.name, evicted: make(map[string]int)}
 	if err := b.awaitPods(ctx); err != nil {
 		return f, err
 	}
@@ -93,9 +96,9 @@ func (b *bench) one(ctx context.Context, a avalanche) (failure, error) {
 	if err != nil {
 		return f, err
 	}
-	for uid, node := range before {
-		if after[uid] == "" && !has(a.loses, node) {
-			f.evicted++
+	for uid, pod := range before {
+		if after[uid] == nil && !has(a.loses, pod.Spec.NodeName) {
+			f.evicted[pod.Labels["app"]]++
 		}
 	}
 	nodes, err := b.api.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
@@ -114,28 +117,28 @@ func has(racks []*rack, node string) bool {
 	return slices.ContainsFunc(racks, func(r *rack) bool { return slices.Contains(r.nodes, node) })
 }
 
-// pods returns the node of each pod that is not being deleted.
-func (b *bench) pods(ctx context.Context) (map[types.UID]string, error) {
+// pods returns the pods that are not being deleted.
+func (b *bench) pods(ctx context.Context) (map[types.UID]*corev1.Pod, error) {
 	list, err := b.api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[types.UID]string)
+	all := make(map[types.UID]*corev1.Pod)
 	for _, p := range list.Items {
 		if p.DeletionTimestamp == nil {
-			all[p.UID] = p.Spec.NodeName
+			all[p.UID] = &p
 		}
 	}
 	return all, nil
 }
 
-// silence ends racks until the first pods would be evicted, and then starts all of them at once.
-func (b *bench) silence(ctx context.Context, racks []*rack) (string, error) {
+// silence ends racks until the first pods with a timeout would be evicted, and then starts all of them at once.
+func (b *bench) silence(ctx context.Context, racks []*rack, timeout time.Duration) (string, error) {
 	for _, r := range racks {
 		r.kill()
 	}
 	heartbeat := templates.HeartbeatOf(planned)
-	if err := b.wait(ctx, heartbeat.Grace+2*heartbeat.Monitor+evictionTimeout+5*time.Second); err != nil {
+	if err := b.wait(ctx, heartbeat.Grace+2*heartbeat.Monitor+timeout+5*time.Second); err != nil {
 		return "", err
 	}
 	begun := time.Now()

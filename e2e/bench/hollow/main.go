@@ -9,8 +9,12 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
@@ -24,7 +28,7 @@ type options struct {
 	failing          int
 	window           time.Duration
 	compare          bool
-	out, lab         string
+	out, lab, only   string
 }
 
 func run(ctx context.Context, args []string, out, errOut io.Writer) error {
@@ -37,21 +41,51 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.IntVar(&o.pods, "pods", 3, "pods for each node")
 	flags.DurationVar(&o.window, "window", 15*time.Second, "how long each number of nodes, and the client that lists, are measured")
 	flags.BoolVar(&o.compare, "compare", true, "repeat two of the failures without muster's protection")
+	flags.StringVar(&o.only, "only", "", "the one `section` to measure: hollow (the curve) or avalanches")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "hollow", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if o.rack < 1 || min(o.most, o.failing) < 2*o.rack || o.failing%o.rack != 0 || o.pods < 1 || o.window < time.Second || flags.NArg() > 0 {
-		return errors.New("want a -rack and -pods of at least 1, -most and -failing of at least two whole racks, a -window of at least 1s, and no arguments")
+	if o.rack < 1 || min(o.most, o.failing) < 2*o.rack || o.failing%o.rack != 0 || o.pods < 2 || o.window < time.Second || flags.NArg() > 0 {
+		return errors.New("want a -rack of at least 1, -pods of at least 2, -most and -failing of at least two whole racks, a -window of at least 1s, and no arguments")
 	}
-	where, err := document.Here(ctx)
-	if err != nil {
-		return err
+	return o.publish(ctx, out, errOut)
+}
+
+// publish measures the sections.
+func (o options) publish(ctx context.Context, out, errOut io.Writer) error {
+	sections := map[string]func(*bench, document.Place) ([]byte, error){
+		"avalanches": func(b *bench, where document.Place) ([]byte, error) {
+			found, err := b.failures(ctx)
+			return renderFailures(where, o, found), err
+		},
+		"hollow": func(b *bench, where document.Place) ([]byte, error) {
+			curve, err := b.curve(ctx)
+			return renderCurve(where, o, curve), err
+		},
 	}
-	r, err := measure(ctx, o, errOut)
-	if err != nil {
-		return err
+	names := slices.Sorted(maps.Keys(sections))
+	if o.only != "" {
+		if sections[o.only] == nil {
+			return fmt.Errorf("-only %s: want one of %s", o.only, strings.Join(names, ", "))
+		}
+		names = []string{o.only}
 	}
-	return document.Section{Name: "hollow", By: "e2e/bench/hollow"}.Publish(out, o.out, render(where, o, r))
+	for _, name := range names { // each has its own cluster: the failures would leave their memory in the curve
+		where, err := document.Here(ctx)
+		if err != nil {
+			return err
+		}
+		if err := withCluster(ctx, o, errOut, func(b *bench) error {
+			text, err := sections[name](b, where)
+			if err != nil {
+				return err
+			}
+			return document.Section{Name: name, By: "e2e/bench/hollow"}.Publish(out, o.out, text)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -27,8 +27,11 @@ const (
 	namespace = "default"
 	// planned is the size whose settings the cluster has, so that each node causes the load that it would there.
 	planned = 1000
-	// evictionTimeout is short, so that a minute shows what ten would.
-	evictionTimeout = 15 * time.Second
+	// Pods are evicted so long after their node was found silent: most as by default, and one of each node much earlier.
+	defaultTimeout = 5 * time.Minute
+	shortTimeout   = 15 * time.Second
+	// The Deployments of these pods.
+	ordinary, early = "ordinary", "early"
 	// settleTimeout is how long nodes and pods may take to be ready.
 	settleTimeout = 4 * time.Minute
 	// carried is how busy the control plane or the computer may be without a failure.
@@ -45,33 +48,10 @@ type bench struct {
 	racks   []*rack
 }
 
-type results struct {
-	curve    []point
-	failures []failure
-}
-
 // point is a cluster in which nothing happens.
 type point struct {
 	nodes int
 	sample
-}
-
-// measure uses two clusters: the failures would leave their memory in the curve.
-func measure(ctx context.Context, o options, progress io.Writer) (r results, err error) {
-	err = withCluster(ctx, o, progress, func(b *bench) (err error) {
-		if err = b.grow(ctx, o.failing/o.rack); err == nil {
-			r.failures, err = b.failures(ctx)
-		}
-		return err
-	})
-	if err != nil {
-		return r, err
-	}
-	err = withCluster(ctx, o, progress, func(b *bench) (err error) {
-		r.curve, err = b.curve(ctx)
-		return err
-	})
-	return r, err
 }
 
 // withCluster calls use with a new control plane.
@@ -100,10 +80,10 @@ func withCluster(ctx context.Context, o options, progress io.Writer, use func(*b
 	return use(b)
 }
 
-// install creates the cluster, a Deployment without pods, and the objects that probes write.
+// install creates the cluster, Deployments without pods, and the objects that probes write.
 func (b *bench) install(ctx context.Context) (err error) {
 	// One replica of CoreDNS runs on the control plane, and the others wait for hollow nodes.
-	if err := b.Configure(fmt.Sprintf("size: %d\npodEvictionTimeout: %s\nkubelet: {maxPods: 1}", planned, evictionTimeout), ""); err != nil {
+	if err := b.Configure(fmt.Sprintf("size: %d\nkubelet: {maxPods: 1}", planned), ""); err != nil {
 		return err
 	}
 	if _, err := b.Timed(ctx, "init"); err != nil {
@@ -112,17 +92,26 @@ func (b *bench) install(ctx context.Context) (err error) {
 	if b.api, err = b.Client(); err != nil {
 		return err
 	}
-	labels := map[string]string{"app": "load"}
-	_, err = b.api.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "load"}, Spec: appsv1.DeploymentSpec{
-		Replicas: new(int32), Selector: &metav1.LabelSelector{MatchLabels: labels},
-		Template: corev1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "hollow:1"}}},
-		},
-	}}, metav1.CreateOptions{})
+	seconds := int64(shortTimeout / time.Second)
+	err = errors.Join(b.deploy(ctx, ordinary), b.deploy(ctx, early,
+		corev1.Toleration{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: &seconds},
+		corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: &seconds}))
 	for n := 0; n < probeObjects && err == nil; n++ {
 		_, err = b.api.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: probeName(n)}}, metav1.CreateOptions{})
 	}
 	return errors.Join(err, b.readAuthority(ctx))
+}
+
+func (b *bench) deploy(ctx context.Context, name string, tolerations ...corev1.Toleration) error {
+	labels := map[string]string{"app": name}
+	_, err := b.api.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: appsv1.DeploymentSpec{
+		Replicas: new(int32), Selector: &metav1.LabelSelector{MatchLabels: labels},
+		Template: corev1.PodTemplateSpec{
+			ObjectMeta: metav1.ObjectMeta{Labels: labels},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "hollow:1"}}, Tolerations: tolerations},
+		},
+	}}, metav1.CreateOptions{})
+	return err
 }
 
 func (b *bench) nodes() int { return len(b.racks) * b.options.rack }
@@ -171,9 +160,11 @@ func (b *bench) grow(ctx context.Context, racks int) error {
 	if err := b.awaitNodes(ctx); err != nil {
 		return err
 	}
-	replicas := fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, b.nodes()*b.options.pods)
-	if _, err := b.api.AppsV1().Deployments(namespace).Patch(ctx, "load", types.MergePatchType, replicas, metav1.PatchOptions{}); err != nil {
-		return err
+	for name, each := range map[string]int{ordinary: b.options.pods - 1, early: 1} {
+		replicas := fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, b.nodes()*each)
+		if _, err := b.api.AppsV1().Deployments(namespace).Patch(ctx, name, types.MergePatchType, replicas, metav1.PatchOptions{}); err != nil {
+			return err
+		}
 	}
 	return b.awaitPods(ctx)
 }
@@ -209,11 +200,16 @@ func readiness(n corev1.Node) corev1.NodeCondition {
 
 func (b *bench) awaitPods(ctx context.Context) error {
 	return b.await(ctx, func() error {
-		d, err := b.api.AppsV1().Deployments(namespace).Get(ctx, "load", metav1.GetOptions{})
-		if err == nil && d.Status.ReadyReplicas < *d.Spec.Replicas {
-			return fmt.Errorf("%d of %d pods are ready", d.Status.ReadyReplicas, *d.Spec.Replicas)
+		all, err := b.api.AppsV1().Deployments(namespace).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
 		}
-		return err
+		for _, d := range all.Items {
+			if d.Status.ReadyReplicas < *d.Spec.Replicas {
+				return fmt.Errorf("%d of %d pods of %s are ready", d.Status.ReadyReplicas, *d.Spec.Replicas, d.Name)
+			}
+		}
+		return nil
 	})
 }
 

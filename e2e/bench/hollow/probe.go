@@ -31,6 +31,7 @@ func probeName(n int) string { return fmt.Sprint("probe-", n%probeObjects) }
 type sample struct {
 	latencies []time.Duration // of all probes, sorted; one that failed counts as probeTimeout
 	failed    int
+	refused   int // those of them that got an error before probeTimeout
 	// plane and computer are the shares of time in which the CPU of the control plane, and those of this computer, were busy.
 	plane, computer float64
 	// serverMiB is the resident set of the API server at the end, and othersMiB that of both etcds, the controller
@@ -43,6 +44,17 @@ func (s sample) percentile(p int) time.Duration {
 		return 0
 	}
 	return s.latencies[(len(s.latencies)*p+99)/100-1]
+}
+
+func (s *sample) add(took time.Duration, ok bool) {
+	if !ok {
+		s.failed++
+		if took < probeTimeout {
+			s.refused++
+		}
+		took = probeTimeout
+	}
+	s.latencies = append(s.latencies, took)
 }
 
 // during measures while a function runs.
@@ -60,9 +72,7 @@ func (b *bench) during(ctx context.Context, f func() error) (s sample, err error
 				took, ok := b.probe(ctx, probeName(n))
 				lock.Lock()
 				defer lock.Unlock()
-				if s.latencies = append(s.latencies, took); !ok {
-					s.failed++
-				}
+				s.add(took, ok)
 			})
 			select {
 			case <-done:
@@ -85,14 +95,12 @@ func (b *bench) during(ctx context.Context, f func() error) (s sample, err error
 }
 
 func (b *bench) probe(ctx context.Context, name string) (took time.Duration, ok bool) {
+	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	begun := time.Now()
 	patch := fmt.Appendf(nil, `{"data":{"time":"%d"}}`, begun.UnixNano())
-	if b.api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(namespace).Resource("configmaps").Name(name).Body(patch).MaxRetries(0).Do(ctx).Error() != nil {
-		return probeTimeout, false
-	}
-	return time.Since(begun), true
+	err := b.api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(namespace).Resource("configmaps").Name(name).Body(patch).MaxRetries(0).Do(ctx).Error()
+	return time.Since(begun), err == nil
 }
 
 // ticks are those of the CPUs of a machine since its boot.

@@ -94,8 +94,9 @@ func (b *bench) start(ctx context.Context, r *rack) error {
 	}
 	defer log.Close()
 	size := inventory.SizeOf(planned)
-	cmd := exec.CommandContext(ctx, "ip", append([]string{
-		"netns", "exec", b.Lab.Namespace(), filepath.Join(b.dir, "rack"), "-server", server, "-certificates", b.dir, "-address", computer,
+	// Real nodes take no CPU time from their control plane.
+	cmd := exec.CommandContext(ctx, "nice", append([]string{
+		"ip", "netns", "exec", b.Lab.Namespace(), filepath.Join(b.dir, "rack"), "-server", server, "-certificates", b.dir, "-address", computer,
 		"-labels", inventory.ZoneLabel + "=a," + inventory.RackLabel + "=" + r.name, "-ready", kubernetes.ServingPath,
 		"-renew", size.Renew.String(), "-report", size.Report.String(),
 	}, r.nodes...)...)

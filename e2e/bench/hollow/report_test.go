@@ -12,15 +12,16 @@ import (
 
 func TestRender(t *testing.T) {
 	latencies := []time.Duration{time.Millisecond, 2 * time.Millisecond, 3 * time.Millisecond, probeTimeout}
-	got := string(render(document.Place{}, options{}, results{
-		curve: []point{
-			{100, sample{latencies: latencies, failed: 1, plane: 0.2, serverMiB: 400, othersMiB: 210}},
-			{200, sample{plane: 0.3, serverMiB: 500, othersMiB: 220}},
-		},
-		failures: []failure{{name: "flood", sample: sample{latencies: latencies, failed: 1}, evicted: 7}},
+	got := string(renderCurve(document.Place{}, options{}, []point{
+		{100, sample{latencies: latencies, failed: 1, plane: 0.2, serverMiB: 400, othersMiB: 210}},
+		{200, sample{plane: 0.3, serverMiB: 500, othersMiB: 220}},
 	}))
+	flood := failure{name: "flood", sample: sample{latencies: latencies[:3:3]}, evicted: map[string]int{ordinary: 7, early: 9}}
+	flood.add(time.Millisecond, false)
+	flood.add(probeTimeout, false)
+	got += string(renderFailures(document.Place{}, options{}, []failure{flood}))
 	for _, want := range []string{
-		"| 100 | 2 | 5000 | 1 | 0.20 | 400 | 210 |", "| *1000, extrapolated* | | | | *1.1* | *1300* | *300* |", "| flood | Kubernetes' | 1 of 4 | 2 | 5000 | 7 | 0 |",
+		"| 100 | 2 | 5000 | 1 | 0.20 | 400 | 210 |", "| *1000, extrapolated* | | | | *1.1* | *1300* | *300* |", "| flood | Kubernetes' | 2 of 5 | 1 | 3 | 5000 | 7 | 9 | 0 |",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
