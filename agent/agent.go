@@ -69,7 +69,7 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return a.takeLock(ctx, r.Operator, w)
 	case protocol.OpApply:
 		if r.Run != nil && r.Task != nil && !r.Check {
-			return a.Execute(ctx, *r.Run, *r.Task, r.Steps, w.Event)
+			return a.Execute(ctx, *r.Run, *r.Task, r.Steps, r.NoRestart, w.Event)
 		}
 		if r.Check && r.Inspect {
 			return a.Apply(ctx, r.Steps, true, a.inspecting(ctx, r.Steps, w.Event))
@@ -132,13 +132,14 @@ func (a *Agent) Apply(ctx context.Context, steps step.List, check bool, emit fun
 	if check {
 		return a.check(ctx, steps, emit)
 	}
-	return a.execute(ctx, steps, nil, emit)
+	return a.execute(ctx, steps, 0, nil, emit)
 }
 
-// execute executes steps, and records their changes unless task is nil.
-func (a *Agent) execute(ctx context.Context, steps step.List, task *records.Task, emit func(any) error) error {
+// execute executes steps, and records their changes unless task is nil. The first done of them have just been
+// found to be done.
+func (a *Agent) execute(ctx context.Context, steps step.List, done int, task *records.Task, emit func(any) error) error {
 	for i, s := range steps {
-		e := applier{agent: a, index: i, task: task, emit: emit}
+		e := applier{agent: a, index: i, done: i < done, task: task, emit: emit}
 		err := e.one(ctx, s)
 		if err != nil {
 			return err
@@ -212,6 +213,7 @@ func (a *Agent) preview(ctx context.Context, s step.Step, planned []step.Touch) 
 type applier struct {
 	agent *Agent
 	index int
+	done  bool // the step is known to be
 	task  *records.Task
 	emit  func(any) error
 	start time.Time
@@ -225,7 +227,7 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.agent.steadyFor(s); err != nil {
 		return e.fail(ctx, s, err)
 	}
-	done, err := s.Done(ctx, e.host())
+	done, err := e.isDone(ctx, s)
 	if u, undoes := s.(step.Undo); undoes && err == nil {
 		return e.undo(ctx, u, done)
 	}
@@ -257,6 +259,13 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 	}
 	return e.report(s, step.Changed, nil)
+}
+
+func (e applier) isDone(ctx context.Context, s step.Step) (bool, error) {
+	if e.done {
+		return true, nil
+	}
+	return s.Done(ctx, e.host())
 }
 
 // undo executes a step of a reset. The journal gets no entry for it, as the step undoes

@@ -13,14 +13,22 @@ import (
 	"github.com/muster-project/muster/plan/step"
 )
 
-// Execute is Apply for a task of a run, which it records.
-func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, steps step.List, emit func(any) error) error {
+// Execute is Apply for a task of a run, which it records. If noRestart is set and a step would restart a running
+// service, it changes and records nothing, and sends only the event of a check of that step.
+func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, steps step.List, noRestart bool, emit func(any) error) error {
+	done := 0
+	if noRestart {
+		var restart *step.Event
+		if done, restart = a.firstRestart(ctx, steps); restart != nil {
+			return emit(*restart)
+		}
+	}
 	task, err := a.records.Begin(a.Host, run, t, steps)
 	if err != nil {
 		return fmt.Errorf("record the run: %w", err)
 	}
 	cause := ""
-	err = a.execute(ctx, steps, task, func(v any) error {
+	err = a.execute(ctx, steps, done, task, func(v any) error {
 		if e, ok := v.(step.Event); ok && e.State == step.Failed && ctx.Err() == nil {
 			cause = records.Describe(steps[e.Index]) + ": " + e.Cause
 		}
@@ -30,6 +38,21 @@ func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, st
 		task.End(cause)
 	}
 	return err
+}
+
+// firstRestart checks steps. It returns how many of the first ones are done, and the event of the first one that
+// would restart a service, or nil.
+func (a *Agent) firstRestart(ctx context.Context, steps step.List) (done int, restart *step.Event) {
+	_ = a.check(ctx, steps.UpToLastRestarter(), func(v any) error { // it has no errors but those of this function
+		switch e := v.(step.Event); {
+		case e.Restarts && restart == nil:
+			restart = &e
+		case e.State == step.Unchanged && e.Index == done:
+			done++
+		}
+		return nil
+	})
+	return done, restart
 }
 
 // history answers the calls about records of runs.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func newRun() history.Run {
 
 // execute executes steps as one task of a run.
 func (h *testHost) execute(run history.Run, task string, steps ...step.Step) error {
-	return h.agent.Execute(h.T.Context(), run, history.Task{ID: history.TaskID(task)}, steps, h.emit)
+	return h.agent.Execute(h.T.Context(), run, history.Task{ID: history.TaskID(task)}, steps, false, h.emit)
 }
 
 // end ends a run as its operator does, and with it the session.
@@ -90,7 +91,7 @@ func TestKilledRunIsUnfinishedUntilAnotherCompletesIt(t *testing.T) {
 		}
 		return nil
 	}
-	if err := h.agent.Execute(t.Context(), run, history.Task{ID: "second"}, step.List{conf("a")}, lost); err == nil {
+	if err := h.agent.Execute(t.Context(), run, history.Task{ID: "second"}, step.List{conf("a")}, false, lost); err == nil {
 		t.Fatal("no error")
 	}
 	h.open()
@@ -152,5 +153,28 @@ func TestResetDeletesTheRecords(t *testing.T) {
 	h.succeed(t, leave.Steps()...)
 	if _, err := os.Stat(h.Host.Path("/var/lib/muster")); err == nil {
 		t.Errorf("left:\n%s", h.Tree())
+	}
+}
+
+func TestTaskWithoutASlotRestartsNothing(t *testing.T) {
+	h := newHost(t)
+	execute := func(data string) []step.Event {
+		h.events = nil
+		steps := step.List{conf("a"), step.File{Path: "/etc/systemd/system/app.service", Mode: 0o644, Data: data}, step.Unit{Name: "app.service"}}
+		if err := h.agent.Execute(t.Context(), newRun(), history.Task{ID: "task"}, steps, true, h.emit); err != nil {
+			t.Fatal(err)
+		}
+		return slices.DeleteFunc(h.events, func(e step.Event) bool { return e.State == step.Started })
+	}
+	h.succeed(t, conf("a"))
+	if got := execute("[Service]\n"); len(got) != 3 || got[0].State != step.Unchanged || got[1].State != step.Changed || got[2].State != step.Changed {
+		t.Errorf("a service that does not run yet: %+v", got)
+	}
+	before := h.Tree()
+	if got := execute("[Service]\nNice=1\n"); len(got) != 1 || !got[0].Restarts {
+		t.Errorf("a service that runs: %+v", got)
+	}
+	if after := h.Tree(); after != before {
+		t.Errorf("before:\n%safter:\n%s", before, after)
 	}
 }

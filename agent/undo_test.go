@@ -97,7 +97,7 @@ func (h *testHost) reverts(runs ...history.Run) (history.Run, step.List) {
 // cut executes steps until the connection is lost at an event, and reports whether it was.
 func (h *testHost) cut(run history.Run, steps step.List, at int) bool {
 	h.T.Helper()
-	err := h.agent.Execute(h.T.Context(), run, history.Task{ID: "task"}, steps, func(v any) error {
+	err := h.agent.Execute(h.T.Context(), run, history.Task{ID: "task"}, steps, false, func(v any) error {
 		if e := v.(step.Event); e.State == step.Failed {
 			h.T.Errorf("%+v", e)
 		}

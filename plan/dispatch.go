@@ -30,8 +30,8 @@ type state struct {
 	drains     []string     // with Runner.Check: nodes that would be drained
 
 	holder    *holder // nil if it is in no lane
-	ask       bool    // first check on the host whether the task restarts a service
-	restarts  bool    // it does, so the host needs a slot
+	ask       bool    // the host has no slot, and executes the task only if that restarts no service
+	restarts  bool    // it would, so the host needs a slot
 	succeeded bool    // used only by the dispatcher
 	awaited   bool    // hosts take no slot before it has succeeded
 }
@@ -251,7 +251,7 @@ func (r *run) next(at place) []*state {
 }
 
 // admit reports whether a task may begin, and takes a slot for its host if it needs one. A
-// task that may restart a service is first started to check whether it would.
+// task that may restart a service is first started without a slot; see Recorder.
 func (r *run) admit(s *state) bool {
 	h := s.holder
 	if s.ask = false; h == nil || h.status == holding || !s.task.mayRestart() {
@@ -282,18 +282,16 @@ func (r *run) task(ctx context.Context, s *state) {
 	}
 	idle := sync.OnceFunc(func() { <-r.working })
 	defer idle()
-	var err error
-	if s.ask {
-		s.restarts, err = r.restarts(ctx, s.task)
-		if s.restarts && err == nil {
-			return
-		}
-	}
 	s.begin = time.Since(r.start)
-	r.emit(Event{Kind: TaskStarted, Task: s.task})
-	if err == nil {
-		err = r.apply(ctx, s, idle)
+	begin := sync.OnceFunc(func() { r.emit(Event{Kind: TaskStarted, Task: s.task}) })
+	if !s.ask {
+		begin()
 	}
+	err := r.apply(ctx, s, begin, idle)
+	if s.ask && s.restarts && err == nil {
+		return
+	}
+	begin()
 	s.err, s.settled = err, true
 	s.took = time.Since(r.start) - s.begin
 	r.emit(Event{Kind: TaskFinished, Task: s.task, Took: s.took, Err: s.err, Changed: s.counts[step.Changed]})

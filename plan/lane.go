@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Lane is a group of hosts of which only some may be down at the same time.
@@ -109,12 +107,7 @@ func (t Task) seat() seat { return seat{t.Lane, t.About()} }
 
 // mayRestart reports whether a task has steps that can restart a service.
 func (t Task) mayRestart() bool {
-	return slices.ContainsFunc(t.Steps, isRestarter)
-}
-
-func isRestarter(s step.Step) bool {
-	_, is := s.(step.Restarter)
-	return is
+	return len(t.Steps.UpToLastRestarter()) > 0
 }
 
 // before returns, for each seat, the tasks of other seats that its own tasks need,

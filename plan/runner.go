@@ -22,8 +22,26 @@ type Agent interface {
 
 // Recorder is an Agent that keeps a record of the tasks that it executes.
 type Recorder interface {
-	// Execute is Apply for the steps of a task, without check.
-	Execute(ctx context.Context, t Task, each func(step.Event)) error
+	// Execute is Apply for the steps of a task, without check. If noRestart is set and a step would restart
+	// a running service, it changes nothing, and reports a single event with Restarts.
+	Execute(ctx context.Context, t Task, noRestart bool, each func(step.Event)) error
+}
+
+// unrecorded executes tasks on an Agent that is no Recorder.
+type unrecorded struct{ Agent }
+
+func (u unrecorded) Execute(ctx context.Context, t Task, noRestart bool, each func(step.Event)) error {
+	if noRestart {
+		restarts := false
+		if err := u.Apply(ctx, t.Steps.UpToLastRestarter(), true, func(e step.Event) { restarts = restarts || e.Restarts }); err != nil {
+			return err
+		}
+		if restarts {
+			each(step.Event{State: step.WouldChange, Restarts: true})
+			return nil
+		}
+	}
+	return u.Apply(ctx, t.Steps, false, each)
 }
 
 // Runner executes a plan. Tasks run at the same time, each as soon as the tasks that it
@@ -132,26 +150,9 @@ type run struct {
 	mu      sync.Mutex // one event at a time
 }
 
-// restarts checks on the host whether a task would restart a running service.
-func (r *run) restarts(ctx context.Context, t Task) (bool, error) {
-	agent, err := r.runner.Agent(ctx, t.Host)
-	if err != nil {
-		return false, &Error{Host: t.Host, Phase: t.Phase, Cause: err}
-	}
-	steps := t.Steps // up to the last one that may restart a service
-	for !isRestarter(steps[len(steps)-1]) {
-		steps = steps[:len(steps)-1]
-	}
-	restarts := false
-	err = agent.Apply(ctx, steps, true, func(e step.Event) { restarts = restarts || e.Restarts })
-	if err != nil {
-		return false, &Error{Host: t.Host, Phase: t.Phase, Cause: err}
-	}
-	return restarts, nil
-}
-
-// apply executes or checks a task. It calls idle when a step waits.
-func (r *run) apply(ctx context.Context, s *state, idle func()) error {
+// apply executes or checks a task. It calls begin before the first event, and idle when a step waits. If the
+// task needs a slot first, it calls neither and sets s.restarts.
+func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 	t := s.task
 	agent, err := r.runner.Agent(ctx, t.Host)
 	if err != nil {
@@ -159,6 +160,12 @@ func (r *run) apply(ctx context.Context, s *state, idle func()) error {
 	}
 	var failed *Error
 	each := func(e step.Event) {
+		if s.ask && e.Restarts {
+			s.restarts = true
+			return
+		}
+		s.ask = false // the host has begun
+		begin()
 		if !waits(t, e.Index) {
 			s.counts[e.State]++
 		}
@@ -173,10 +180,14 @@ func (r *run) apply(ctx context.Context, s *state, idle func()) error {
 		}
 		r.emit(Event{Kind: StepReported, Task: t, Step: e})
 	}
-	if recorder, records := agent.(Recorder); records && !r.runner.Check {
-		err = recorder.Execute(ctx, t, each)
+	recorder, records := agent.(Recorder)
+	if !records {
+		recorder = unrecorded{agent}
+	}
+	if r.runner.Check {
+		err = agent.Apply(ctx, t.Steps, true, each)
 	} else {
-		err = agent.Apply(ctx, t.Steps, r.runner.Check, each)
+		err = recorder.Execute(ctx, t, s.ask, each)
 	}
 	if failed != nil {
 		return failed

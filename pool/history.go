@@ -27,9 +27,9 @@ type recorder struct {
 	run *history.Run
 }
 
-func (r recorder) Execute(ctx context.Context, t plan.Task, each func(step.Event)) error {
+func (r recorder) Execute(ctx context.Context, t plan.Task, noRestart bool, each func(step.Event)) error {
 	task := history.Task{ID: t.ID(), Host: t.Host, Phase: t.Phase, Needs: t.Needs}
-	return r.send(ctx, protocol.Request{Op: protocol.OpApply, Steps: t.Steps, Run: r.run, Task: &task}, each)
+	return r.send(ctx, protocol.Request{Op: protocol.OpApply, Steps: t.Steps, Run: r.run, Task: &task, NoRestart: noRestart}, each)
 }
 
 // runEndTimeout is how long a host may take to record the outcome of a run.

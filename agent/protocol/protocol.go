@@ -33,7 +33,7 @@ import (
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 17
+const Version = 18
 
 // Op names a call.
 type Op string
@@ -91,6 +91,7 @@ type Request struct {
 	Inspect     bool                     `json:",omitempty"` // with Check; see step.Inspect
 	Run         *history.Run             `json:",omitempty"`
 	Task        *history.Task            `json:",omitempty"`
+	NoRestart   bool                     `json:",omitempty"` // with Task; see plan.Recorder
 	Keep        bool                     `json:",omitempty"` // the record, although nothing was changed on the host
 	Name        string                   `json:",omitempty"`
 	Certificate *pki.Request             `json:",omitempty"`

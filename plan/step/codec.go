@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // kinds are all types of steps. A new one is added here, and to the samples for the common
@@ -117,31 +118,37 @@ var kinds = map[string]reflect.Type{
 // List is a list of steps in order. Its JSON has the kind of each step.
 type List []Step
 
-type tagged struct {
-	Kind string          `json:"kind"`
-	Step json.RawMessage `json:"step"`
+// UpToLastRestarter returns the steps that decide whether the list restarts a service; none if it has no Restarter.
+func (l List) UpToLastRestarter() List {
+	for i, s := range slices.Backward(l) {
+		if _, is := s.(Restarter); is {
+			return l[:i+1]
+		}
+	}
+	return nil
+}
+
+type tagged[T any] struct {
+	Kind string `json:"kind"`
+	Step T      `json:"step"`
 }
 
 // MarshalJSON writes [{"kind": …, "step": …}].
 func (l List) MarshalJSON() ([]byte, error) {
-	out := make([]tagged, len(l))
+	out := make([]tagged[Step], len(l))
 	for i, s := range l {
 		kind, err := KindOf(s)
 		if err != nil {
 			return nil, err
 		}
-		body, err := json.Marshal(s)
-		if err != nil {
-			return nil, fmt.Errorf("step %s: %w", s, err)
-		}
-		out[i] = tagged{kind, body}
+		out[i] = tagged[Step]{kind, s}
 	}
 	return json.Marshal(out)
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote and refuses unknown kinds.
 func (l *List) UnmarshalJSON(data []byte) error {
-	var in []tagged
+	var in []tagged[json.RawMessage]
 	if err := json.Unmarshal(data, &in); err != nil {
 		return err
 	}
