@@ -88,7 +88,7 @@ func (k kubeadmCluster) answers(t *testing.T, u *user) error {
 		return fmt.Errorf("%s", r)
 	}
 	if out, err := u.lab.Run(t.Context(), "cp-1", "curl -sS -m 20 '"+k.byName()+"'"); err != nil || !strings.Contains(out, "hello-") {
-		return fmt.Errorf("the client: %s: %w", out, err)
+		return errors.Join(fmt.Errorf("the client: %s", out), err)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (d dialErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil || !bytes.Contains(body, []byte("hello-")) {
-		return nil, fmt.Errorf("%s: %w", body, err)
+		return nil, errors.Join(errors.New(string(body)), err)
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp, nil
