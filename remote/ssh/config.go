@@ -13,6 +13,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -91,13 +92,19 @@ func newClient(o Options) (c client, err error) {
 		for _, path := range []string{"/etc/ssh/ssh_config", "/usr/etc/ssh/ssh_config"} {
 			system, err := os.ReadFile(path)
 			if err == nil {
-				text = append(append(text, '\n'), absolute(system, filepath.Dir(path))...)
+				text = withSystem(text, absolute(system, filepath.Dir(path)))
 				break
 			}
 		}
 	}
 	c.text, c.home, c.cache = text, o.Home, o.Cache
 	return c, nil
+}
+
+// withSystem appends the system's configuration to the operator's. Its first lines, such as Debian's Include, are for
+// all hosts, and must not become part of the operator's last block.
+func withSystem(own, system []byte) []byte {
+	return slices.Concat(own, []byte("\nHost *\n"), system)
 }
 
 // write writes the configuration with muster's defaults to a temporary file, which the caller deletes.

@@ -66,10 +66,10 @@ func isCanonical(host string) bool {
 }
 
 var (
-	configLine = regexp.MustCompile(`^\s*(\w+)[\s=]*(.*?)\s*$`)
+	configLine = regexp.MustCompile(`^(\w+)[ \t=]+(.*)$`)
 	everyHost  = regexp.MustCompile(`(?i)^((final|canonical)\s+)?all$`)
 	plainPath  = regexp.MustCompile(`^/[\w/.*?+@-]*$`)
-	plainHosts = regexp.MustCompile(`^[^"'\\#\[]*$`)
+	plainHosts = regexp.MustCompile(`^[\w./:*?!, \t-]*$`)
 )
 
 // applying returns the lines of a configuration, and of the files that it includes, that apply to a host
@@ -79,7 +79,7 @@ func applying(text []byte, host string, depth int) (lines string, shared bool) {
 	var all strings.Builder
 	active := true
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		if line = strings.Trim(line, " \t\r\n"); line == "" || line[0] == '#' {
 			continue
 		}
 		parts := configLine.FindStringSubmatch(line)

@@ -35,6 +35,8 @@ func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 		{config: "UserKnownHostsFile /known/%C\n", entries: 5},
 		{config: "Include more\n", included: "Match host a-2\n Port 2\n", entries: 5},
 		{config: "Host \"a-2\"\n Port 2\n", entries: 5},
+		{config: "H\"ost\" a-2\n Port 2\n", entries: 5},
+		{config: "Host a-1 a-2\u00a0\n Port 2\n", entries: 5},
 	} {
 		o := Options{Home: t.TempDir()}
 		o.ConfigFile = filepath.Join(o.Home, "config")
@@ -62,6 +64,17 @@ func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 		if entries != c.entries {
 			t.Errorf("%q: ssh has run %d times for %s, want %d", c.config, entries, strings.Join(hosts, ", "), c.entries)
 		}
+	}
+}
+
+func TestSystemsConfigurationIsNotPartOfTheLastBlock(t *testing.T) {
+	program, err := exec.LookPath("ssh")
+	if err != nil {
+		t.Skip("OpenSSH's client is not installed")
+	}
+	c := client{program: program, text: withSystem([]byte("Host other\n User git"), []byte("ProxyJump gate\n"))}
+	if got, err := c.ask(t.Context(), inventory.SSH{Host: "w-1"}); err != nil || got.get("proxyjump") != "gate" || got.get("user") != "root" {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -89,7 +90,7 @@ func (c *Conn) tryAgain(ctx context.Context) (t *transport, locked string, err e
 		var t *transport
 		t, locked, err = c.login(ctx, limited)
 		var closed *UnreachableError
-		if err == nil || !errors.As(err, &closed) || closed.Reason != Closed && closed.Reason != Busy {
+		if err == nil || !errors.As(err, &closed) || !slices.Contains([]Reason{Closed, Busy, ProxyBusy}, closed.Reason) {
 			return t, permanent(err)
 		}
 		if closed.Reason == Closed {
@@ -146,6 +147,7 @@ func (c *Conn) login(ctx, limited context.Context) (t *transport, locked string,
 		return &transport{client: client, link: l, hostKey: check.key}, "", nil
 	}
 	l.Close()
+	proxy, _ := raw.(*proxied)
 	switch {
 	case ctx.Err() == nil && check.err != nil:
 		return nil, "", check.err
@@ -157,10 +159,8 @@ func (c *Conn) login(ctx, limited context.Context) (t *transport, locked string,
 		return nil, "", entry.error(h, err)
 	case l.throttled():
 		return nil, "", fail(Busy, errors.New(l.greeting()))
-	case l.proxyThrottled():
-		return nil, "", fail(Busy, l.explain(err))
-	case h.proxy != "" && l.greeting() == "":
-		return nil, "", fail(OtherReason, l.explain(err))
+	case proxy != nil && l.greeting() == "":
+		return nil, "", fail(proxy.reason(), l.explain(err))
 	case errors.Is(err, io.EOF) || l.failure() != nil:
 		return nil, "", fail(Closed, l.explain(err))
 	}

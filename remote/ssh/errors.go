@@ -112,6 +112,7 @@ const (
 	Busy        Reason = "it takes no more logins at the moment"
 	NoForward   Reason = "the bastion forbids forwarding"
 	TooOld      Reason = "no algorithm in common"
+	ProxyBusy   Reason = "the server of the ProxyCommand closes connections"
 	OtherReason Reason = "not reached"
 )
 
@@ -147,6 +148,8 @@ func (e *UnreachableError) remedy() string {
 		return "is the machine up, if a forwarder stands before it? else: is it an SSH server, and are its MaxStartups high enough?"
 	case Busy:
 		return "raise MaxStartups in its sshd_config, or wait: it also turns away addresses from which logins were refused"
+	case ProxyBusy:
+		return "is that server up, and are its MaxStartups high enough? ProxyJump needs one login for all hosts"
 	case TooOld:
 		return "update the machine's SSH server: it offers only what is no longer safe"
 	}

@@ -71,13 +71,6 @@ func (l *link) throttled() bool {
 	return strings.HasPrefix(greeting, "Exceeded MaxStartups") || strings.HasPrefix(greeting, "Not allowed at this time")
 }
 
-// proxyThrottled reports whether a ProxyCommand such as `ssh -W` has ended because its own server closed the
-// connection before the login. OpenSSH does so if too many are in progress, and names the function.
-func (l *link) proxyThrottled() bool {
-	p, is := l.Conn.(*proxied)
-	return is && l.greeting() == "" && strings.Contains(p.output(), "kex_exchange_identification")
-}
-
 // explain adds what a machine sent that is no SSH server, or what a ProxyCommand
 // printed.
 func (l *link) explain(err error) error {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -78,4 +79,29 @@ func (p *proxied) output() string {
 	case <-time.After(time.Second): // it ignores the signal
 	}
 	return strings.TrimSpace(string(p.stderr.bytes()))
+}
+
+// sshFailed is the exit code of ssh after an error of its own.
+const sshFailed = 255
+
+// closedBeforeLogin is what ssh prints if its server closes the connection at once, as one with too many logins in
+// progress does (MaxStartups).
+var closedBeforeLogin = regexp.MustCompile(`kex_exchange_identification|Connection (closed|reset) by `)
+
+// reason returns why the command has ended before the machine sent anything. With `ssh -W`, each host is a login
+// to the bastion; with -q, ssh prints no reason.
+func (p *proxied) reason() Reason {
+	output := p.output()
+	select {
+	case <-p.ended:
+	default:
+		return OtherReason
+	}
+	switch {
+	case closedBeforeLogin.MatchString(output):
+		return ProxyBusy
+	case output == "" && p.process.ProcessState.ExitCode() == sshFailed:
+		return Closed
+	}
+	return OtherReason
 }

@@ -257,6 +257,12 @@ func TestProxyCommand(t *testing.T) {
 		t.Fatal("no error")
 	}
 	mustContain(t, err.Error(), "the ProxyCommand ended: no ticket for root")
+	for i, prints := range []string{"", "Connection closed by 192.0.2.1 port 22"} { // as ssh with -q, and without
+		f.config(t, fmt.Sprintf("ProxyCommand %s -c 'if mkdir %s/%d 2>&-; then printf \"%s\" >&2; exit 255; fi; exec 3<>/dev/tcp/%%h/%%p; cat <&3 & cat >&3; kill $!'\n", bash, f.home, i, prints))
+		if err := f.try(t, f.host(), f.options()); err != nil {
+			t.Errorf("a bastion that is busy once: %v", err)
+		}
+	}
 }
 
 // TestFilesOfTheConfiguration: known hosts and agents are where it says.
