@@ -77,3 +77,28 @@ func TestHostsShareTheBundle(t *testing.T) {
 		}
 	}
 }
+
+// TestTenHosts installs the fewest hosts that share the bundle by default, and are announced in one request.
+func TestTenHosts(t *testing.T) {
+	skipUnlessAll(t)
+	machines := lab.Standard(1, 9, 0, 1024)
+	machines[0].MemoryMiB = 2048
+	u := newUser(t, lab.Spec{Name: "e2e-ten", Machines: machines})
+	if install := u.transfers(t, "init"); install.BytesShared < install.BytesSent {
+		t.Error("the hosts have sent less than the operator")
+	}
+	u.kubectl(t, "wait", "--for=condition=Ready", "node", "--all", "--timeout=2m")
+	hosts := func() string {
+		return u.kubectl(t, "get", "configmap", "muster-hosts", "-n", "kube-system", "-o", "jsonpath={.data}")
+	}
+	want := hosts()
+	if n := strings.Count(want, "10.77.0."); n != len(machines) {
+		t.Errorf("%d hosts are announced: %s", n, want)
+	}
+	u.kubectl(t, "patch", "configmap", "muster-hosts", "-n", "kube-system", "--type=merge", "-p", `{"data":{"w-3":null}}`)
+	u.muster(t, "apply")
+	if got := hosts(); got != want {
+		t.Errorf("after a repair %s, want %s", got, want)
+	}
+	u.applyNothing(t, "cp-1", "w-9")
+}
