@@ -193,9 +193,10 @@ func (p planner) claim() plan.Stage {
 	return s
 }
 
-// prepare uploads the programs, and takes a snapshot of etcd.
+// prepare uploads the programs, and takes a snapshot of etcd. Hosts with a member take turns: the writes delay its own.
 func (p planner) prepare() plan.Stage {
 	var s plan.Stage
+	var members []plan.Task
 	for _, h := range p.c.Hosts {
 		var tasks []plan.Task
 		for _, phase := range []string{"etcd", "control-plane", "runtime", "kubelet", "proxier", "cni"} {
@@ -205,8 +206,13 @@ func (p planner) prepare() plan.Stage {
 			file, _ := s.(step.File)
 			return is[step.Program](s) || file.Path == templates.EtcdConfigPath
 		})
-		s.Tasks = append(s.Tasks, inOrder(nil, append(tasks, own(h.Name, "etcd-client", client...))...)...)
+		if tasks = append(tasks, own(h.Name, "etcd-client", client...)); h.Has(inventory.Etcd) {
+			members = append(members, tasks...)
+		} else {
+			s.Tasks = append(s.Tasks, inOrder(nil, tasks...)...)
+		}
 	}
+	s.Tasks = append(inOrder(nil, members...), s.Tasks...)
 	s.Gate = own(p.c.WithRole(inventory.Etcd)[0].Name, "snapshot", step.EtcdSnapshot{Path: templates.KubeadmSnapshot})
 	return s
 }

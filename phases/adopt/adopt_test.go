@@ -73,6 +73,9 @@ func needs(p plan.Plan, later, earlier plan.ID) bool {
 // The order in which each mixed state of the cluster works.
 func TestOrder(t *testing.T) {
 	p := newWorld(t, 3).plan(t)
+	if !needs(p, "cp-2/etcd/install", "cp-1/cni/install") || needs(p, "w-1/runtime/install", "cp-1/cni/install") {
+		t.Error("members of etcd, and only they, have to get their programs in turn")
+	}
 	type steps struct{ host, words string }
 	for _, order := range [][2]steps{
 		{{"", "copy of kubeadm's files"}, {"", "snapshot of etcd"}},
