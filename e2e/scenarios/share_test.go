@@ -100,5 +100,5 @@ func TestTenHosts(t *testing.T) {
 	if got := hosts(); got != want {
 		t.Errorf("after a repair %s, want %s", got, want)
 	}
-	u.applyNothing(t, "cp-1", "w-9")
+	u.applyNothing(t, "cp-1", "w-1", "w-2", "w-3", "w-4", "w-5", "w-6", "w-7", "w-8", "w-9")
 }
