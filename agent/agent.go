@@ -139,7 +139,7 @@ func (a *Agent) Apply(ctx context.Context, steps step.List, check bool, emit fun
 // found to be done.
 func (a *Agent) execute(ctx context.Context, steps step.List, done int, task *records.Task, emit func(any) error) error {
 	for i, s := range steps {
-		e := applier{agent: a, index: i, done: i < done, task: task, emit: emit}
+		e := applier{agent: a, index: i, done: i < done, later: steps[i+1:], task: task, emit: emit}
 		err := e.one(ctx, s)
 		if err != nil {
 			return err
@@ -213,7 +213,8 @@ func (a *Agent) preview(ctx context.Context, s step.Step, planned []step.Touch) 
 type applier struct {
 	agent *Agent
 	index int
-	done  bool // the step is known to be
+	done  bool      // the step is known to be
+	later step.List // the rest of the task
 	task  *records.Task
 	emit  func(any) error
 	start time.Time
@@ -290,6 +291,9 @@ func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 
 // do executes the step, and sends what it waits for if the step reports that.
 func (e applier) do(ctx context.Context, s step.Step) error {
+	if err := e.later.NoteEdits(e.agent.Host, s.Touches()); err != nil {
+		return err
+	}
 	if _, is := s.(step.Handover); is {
 		e.agent.handovers.RLock()
 		defer e.agent.handovers.RUnlock()

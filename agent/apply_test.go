@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -76,6 +78,34 @@ func TestApplyChecks(t *testing.T) {
 	want := "0 right file /etc/right\n1 would file /etc/wrong\n2 unknown unit app.service\n4 would file /etc/later"
 	if err != nil || states(h.events) != want || h.Tree() != before {
 		t.Errorf("got %v\n%s", err, states(h.events))
+	}
+}
+
+// The service may have been restarted with the edited file, of which its stamp knows nothing.
+func TestRepairOfAnEditedFileRestartsItsService(t *testing.T) {
+	h := newHost(t)
+	steps := step.List{
+		conf("a"), step.File{Path: "/etc/systemd/system/app.service", Mode: 0o644, Data: "[Service]\n"},
+		step.Unit{Name: "app.service", Inputs: []string{"/etc/app.conf"}},
+	}
+	restarts := func(steps ...step.Step) bool {
+		t.Helper()
+		h.events = nil
+		events, err := h.apply(steps...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(events, func(e step.Event) bool { return e.Text == "unit app.service" && e.State == step.Changed })
+	}
+	restarts(steps...)
+	if err := os.Chmod(h.agent.Host.Path("/etc/app.conf"), 0o600); err != nil || restarts(steps...) {
+		t.Errorf("it was restarted for the mode of a file (%v)", err)
+	}
+	if err := os.WriteFile(h.agent.Host.Path("/etc/app.conf"), []byte("edited"), 0o644); err != nil || !restarts(steps...) {
+		t.Errorf("it was not restarted (%v)", err)
+	}
+	if restarts(steps...) {
+		t.Error("it was restarted again")
 	}
 }
 

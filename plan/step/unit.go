@@ -38,6 +38,8 @@ type Unit struct {
 const (
 	unitDir  = "/etc/systemd/system/"
 	stampDir = "/run/muster/units/"
+	// restartStamp matches no inputs.
+	restartStamp = "to be restarted"
 )
 
 func (u Unit) String() string { return "unit " + u.Name }
@@ -80,13 +82,48 @@ func (u Unit) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool
 	if err != nil || !state.Active {
 		return false, err
 	}
-	for _, t := range planned {
-		if t.Kind == TouchPath && (slices.Contains(u.inputs(), t.Name) || t.Name == stampDir+u.Name) {
-			return true, nil
-		}
+	if u.affectedBy(planned) {
+		return true, nil
 	}
 	done, err := u.Done(ctx, h)
 	return err == nil && !done, err
+}
+
+func (u Unit) affectedBy(touches []Touch) bool {
+	return slices.ContainsFunc(touches, func(t Touch) bool {
+		return t.Kind == TouchPath && (slices.Contains(u.inputs(), t.Name) || t.Name == stampDir+u.Name)
+	})
+}
+
+// NoteEdits is called before a step that precedes the list overwrites the touches. Units of the list whose inputs are
+// among them, and are not those of the stamp, are then restarted even if the step restores the inputs: somebody may
+// have restarted them with the edited ones.
+func (l List) NoteEdits(h *host.Host, touches []Touch) error {
+	var names []string
+	for _, s := range l {
+		var units []Unit
+		switch s := s.(type) {
+		case Unit:
+			units = []Unit{s}
+		case Together:
+			units = s.Units
+		}
+		for _, u := range units {
+			if u.affectedBy(touches) && u.edited(h) {
+				names = append(names, u.Name)
+			}
+		}
+	}
+	return mustRestart(h, names...)
+}
+
+func (u Unit) edited(h *host.Host) bool {
+	stamp, err := os.ReadFile(h.Path(stampDir + u.Name))
+	if err != nil || string(stamp) == restartStamp {
+		return false // without a stamp, any write since the boot counts
+	}
+	now, err := u.hash(h)
+	return err != nil || now != string(stamp)
 }
 
 // startedAfterInputs reports whether no input has changed since the boot. The unit then
@@ -130,7 +167,7 @@ func (u Unit) Do(ctx context.Context, h *host.Host) error {
 // that Unit has to touch the stamp or an input, or the restart takes no slot of its lane.
 func mustRestart(h *host.Host, units ...string) error {
 	for _, unit := range units {
-		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader("to be restarted")); err != nil {
+		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader(restartStamp)); err != nil {
 			return err
 		}
 	}
