@@ -105,6 +105,8 @@ type Converge struct {
 	StartStopped bool
 	// Restored is set after Restore: add-ons get empty volumes on machines that lack theirs.
 	Restored bool
+	// Adopted is set after Adopt: the run is recorded as a part of it.
+	Adopted bool
 }
 
 func (g Converge) validate(inv inventory.Inventory) error {

@@ -92,6 +92,8 @@ func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
 		return reflect.TypeOf(g).Name()
 	case converge.Restored:
 		return nameOf[Restore]()
+	case converge.Adopted:
+		return nameOf[Adopt]()
 	case converge.StartStopped:
 		return nameOf[EndStandby]()
 	case converge.accepts(s):

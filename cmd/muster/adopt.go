@@ -39,7 +39,7 @@ func newAdoptCommand(s streams) *cobra.Command {
 				return untouched(err)
 			}
 			if dryRun {
-				return c.previewAdoption(cmd.Context(), have, p)
+				return c.previewAdoption(cmd.Context(), have, p, goal)
 			}
 			return c.adopt(cmd.Context(), have, p, goal, flags)
 		},
@@ -52,7 +52,7 @@ func newAdoptCommand(s streams) *cobra.Command {
 	return cmd
 }
 
-// prepareAdoption returns the plan, and prints its findings and what it does.
+// prepareAdoption returns the plan, or prints the findings that are in its way.
 func (s *session) prepareAdoption(ctx context.Context, g cluster.Adopt) (cluster.State, plan.Plan, error) {
 	if err := s.validate(g, nil, g.Ignore); err != nil {
 		return cluster.State{}, plan.Plan{}, err
@@ -65,45 +65,51 @@ func (s *session) prepareAdoption(ctx context.Context, g cluster.Adopt) (cluster
 		return have, plan.Plan{}, err
 	}
 	p, err := s.Plan(have, g)
-	if err != nil || have.Adopted() {
-		return have, p, s.explainUnfit(err)
-	}
+	return have, p, s.explainUnfit(err)
+}
+
+// announceAdoption prints the warnings, and what an adoption does.
+func (s *session) announceAdoption(have cluster.State, g cluster.Adopt) error {
 	findings, err := g.Findings(s.Cluster, have)
 	if err != nil {
-		return have, p, err
+		return err
 	}
 	err = printFindings(s.err, findings)
 	for _, text := range g.Announce(s.Cluster, have) {
 		fmt.Fprintln(s.err, paragraph(text)+"\n") //nolint:errcheck // progress that is not read is no fault
 	}
-	return have, p, err
+	return err
 }
 
-func (s *session) previewAdoption(ctx context.Context, have cluster.State, p plan.Plan) error {
+// previewAdoption prints the steps first: hundreds of lines would push the warnings off the screen.
+func (s *session) previewAdoption(ctx context.Context, have cluster.State, p plan.Plan, g cluster.Adopt) error {
 	if have.Adopted() {
 		_, err := fmt.Fprintln(s.out, "muster's services run the cluster: `muster plan` prints what is left to do.")
 		return err
 	}
 	report, err := s.Preview(ctx, p)
-	if err != nil {
-		return err
+	if err == nil {
+		err = printPlan(s.out, report)
 	}
-	return printPlan(s.out, report)
+	return errors.Join(err, s.announceAdoption(have, g))
 }
 
 // adopt runs the plan, and then completes the cluster as apply does.
 func (s *session) adopt(ctx context.Context, have cluster.State, p plan.Plan, g cluster.Adopt, flags runFlags) error {
 	if !have.Adopted() {
-		if err := s.confirm(ctx, flags.yes, "This takes the cluster over from kubeadm."); err != nil {
+		if err := s.announceAdoption(have, g); err != nil {
+			return untouched(err)
+		}
+		if err := s.confirm(ctx, flags.yes, "This takes cluster "+s.Inventory.Cluster+" over from kubeadm."); err != nil {
 			return err
 		}
 		report, err := s.run(ctx, p)
 		if err != nil {
 			return errors.Join(err, errors.New("the adoption is not complete: `muster adopt` continues it"))
 		}
-		fmt.Fprintf(s.err, "muster's services run the cluster, after %s. An apply completes it.\n", plural(report.Changed, "change")) //nolint:errcheck // progress that is not read is no fault
+		fmt.Fprintf(s.err, "muster's services run the cluster, after %s. The last part follows.\n", plural(report.Changed, "change")) //nolint:errcheck // progress that is not read is no fault
 	}
-	if err := s.converge(ctx, nil, cluster.Converge{Ignore: g.Ignore, Drain: g.Drain}, flags); err != nil {
+	if err := s.converge(ctx, nil, cluster.Converge{Ignore: g.Ignore, Drain: g.Drain, Adopted: !have.Adopted()}, flags); err != nil {
 		return errors.Join(withoutUntouched(err), errors.New("muster's services run the cluster: `muster adopt` or `muster apply` completes it"))
 	}
 	_, err := fmt.Fprintf(s.out, "Cluster %s is adopted. Your kubeconfigs keep working.\n", s.Inventory.Cluster)

@@ -209,7 +209,7 @@ func (s *session) chooseBackupKey(have cluster.State) error {
 		return err
 	}
 	if created {
-		fmt.Fprint(s.err, newKeyText(path)) //nolint:errcheck // a note
+		fmt.Fprint(s.err, foldWords(newKeyText(path), columnsOf(s.err))) //nolint:errcheck // a note
 	}
 	return nil
 }

@@ -19,7 +19,8 @@ import (
 // printReport says what a run came to.
 func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 	if r.Changed == 0 {
-		_, err := fmt.Fprintf(s.out, "Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.\n", r.Unchanged, r.Took.Seconds())
+		text := fmt.Sprintf("Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
+		_, err := fmt.Fprintln(s.out, foldWords(text, columnsOf(s.out)))
 		return err
 	}
 	t := newTable(s.err)

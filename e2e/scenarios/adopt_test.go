@@ -60,6 +60,11 @@ func (k kubeadmCluster) adopted(t *testing.T, u *user) {
 	}{
 		{"all findings at once", k.findings},
 		{"under traffic", k.underTraffic},
+		{"undo names the way back", func(t *testing.T, u *user) {
+			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "adopt.md") {
+				t.Error(r)
+			}
+		}},
 		{"the cluster is the same", func(t *testing.T, u *user) { k.same(t, u, token) }},
 		{"second apply writes nothing", func(t *testing.T, u *user) { u.applyNothing(t, k.machines...) }},
 		{"pods from before and new ones", k.oldAndNewPods},
