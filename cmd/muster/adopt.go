@@ -109,7 +109,7 @@ func (s *session) adopt(ctx context.Context, have cluster.State, p plan.Plan, g 
 		}
 		fmt.Fprintf(s.err, "muster's services run the cluster, after %s. The last part follows.\n", plural(report.Changed, "change")) //nolint:errcheck // progress that is not read is no fault
 	}
-	if err := s.converge(ctx, nil, cluster.Converge{Ignore: g.Ignore, Drain: g.Drain, Adopted: !have.Adopted()}, flags); err != nil {
+	if err := s.converge(ctx, nil, cluster.Converge{Ignore: g.Ignore, Drain: g.Drain, Adopted: true}, flags); err != nil {
 		return errors.Join(withoutUntouched(err), errors.New("muster's services run the cluster: `muster adopt` or `muster apply` completes it"))
 	}
 	_, err := fmt.Fprintf(s.out, "Cluster %s is adopted. Your kubeconfigs keep working.\n", s.Inventory.Cluster)
