@@ -14,7 +14,12 @@ import (
 // Together restarts services of which each needs the one before it, at once. systemd stops
 // them in the reverse order, and starts them in this one (systemd.unit(5), After=). So an API
 // server completes its requests before its member of etcd stops.
-type Together struct{ Units []Unit }
+//
+// Only the first unit decides. The others need a Unit of their own, after the steps that write their files: until
+// then these may be edited by hand.
+type Together struct {
+	Units []Unit // at least one
+}
 
 func (t Together) names() []string {
 	names := make([]string, len(t.Units))
@@ -35,27 +40,19 @@ func (t Together) Touches() []Touch {
 	return all
 }
 
-// Done reports whether all units run on their current inputs.
+// Done reports whether the first unit runs on its current inputs.
 func (t Together) Done(ctx context.Context, h *host.Host) (bool, error) {
-	left, err := t.left(ctx, h)
-	return err == nil && len(left) == 0, err
+	return t.Units[0].Done(ctx, h)
 }
 
-// left returns the units from the first one on that has to be restarted.
-func (t Together) left(ctx context.Context, h *host.Host) ([]Unit, error) {
-	for i, u := range t.Units {
-		if done, err := u.Done(ctx, h); err != nil || !done {
-			return t.Units[i:], err
-		}
-	}
-	return nil, nil
-}
-
-// Restarts reports whether one of the units would be restarted.
+// Restarts reports whether the first unit would be started or restarted, and one of the units is running.
 func (t Together) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool, error) {
+	if done, err := t.Done(ctx, h); err != nil || done && !t.Units[0].affectedBy(planned) {
+		return false, err
+	}
 	for _, u := range t.Units {
-		if restarts, err := u.Restarts(ctx, h, planned); err != nil || restarts {
-			return restarts, err
+		if state, err := h.Units.State(ctx, u.Name); err != nil || state.Active {
+			return err == nil, err
 		}
 	}
 	return false, nil
@@ -63,18 +60,17 @@ func (t Together) Restarts(ctx context.Context, h *host.Host, planned []Touch) (
 
 // Do restarts the units. Those that do not run are only started, one after the other.
 func (t Together) Do(ctx context.Context, h *host.Host) error {
-	left, err := t.left(ctx, h)
-	if err != nil || len(left) == 0 {
+	if done, err := t.Done(ctx, h); err != nil || done {
 		return err
 	}
 	var names, sums []string
-	for _, u := range left {
+	for _, u := range t.Units {
 		state, err := h.Units.State(ctx, u.Name)
 		if err != nil {
 			return err
 		}
 		if !state.Active || !state.Enabled {
-			return startEach(ctx, h, left)
+			return startEach(ctx, h, t.Units)
 		}
 		sum, err := u.hash(h)
 		if err != nil {
@@ -92,7 +88,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 	if _, err := h.Exec.Run(ctx, nil, append([]string{"systemctl", "restart"}, names...)...); err != nil {
 		return err
 	}
-	for i, u := range left {
+	for i, u := range t.Units {
 		if err := h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(sums[i])); err != nil {
 			return err
 		}
