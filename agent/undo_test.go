@@ -139,6 +139,22 @@ func TestUndoReturnsToTheStart(t *testing.T) {
 	}
 }
 
+// The run has not reached the unit, so the restored file matches the stamp.
+func TestUndoRestartsAUnitThatHasReadTheNewFile(t *testing.T) {
+	h := configured(t)
+	start, run := h.state(), newRun()
+	h.cut(run, secondSettings(), 1)
+	if err := h.Units.Restart(t.Context(), "app.service"); err != nil { // after a crash
+		t.Fatal(err)
+	}
+	restarts := h.Units.Restarts["app.service"]
+	undo, steps := h.reverts(run)
+	h.cut(undo, steps, 1000)
+	if got := h.state(); got != start || h.Units.Restarts["app.service"] != restarts+1 {
+		t.Errorf("%d restarts; got\n%s\nwant\n%s", h.Units.Restarts["app.service"]-restarts, got, start)
+	}
+}
+
 func TestUndoRestartsAUnitWhoseStartFailed(t *testing.T) {
 	h := configured(t)
 	start, run := h.state(), newRun()

@@ -101,6 +101,9 @@ func (u Unit) affectedBy(touches []Touch) bool {
 func (l List) NoteEdits(h *host.Host, touches []Touch) error {
 	var names []string
 	for _, s := range l {
+		if r, is := s.(Revert); is && r.Target.Kind == TargetUnit {
+			s, _ = r.Step(h) // it reports an error in its turn
+		}
 		var units []Unit
 		switch s := s.(type) {
 		case Unit:
