@@ -96,7 +96,7 @@ func (u Unit) affectedBy(touches []Touch) bool {
 }
 
 // NoteEdits is called before a step that precedes the list overwrites the touches. Units of the list whose inputs are
-// among them, and are not those of the stamp, are then restarted even if the step restores the inputs: somebody may
+// among them, and are not those of the stamp, are then restarted even if the step restores the inputs: an administrator may
 // have restarted them with the edited ones.
 func (l List) NoteEdits(h *host.Host, touches []Touch) error {
 	var names []string
