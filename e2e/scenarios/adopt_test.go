@@ -92,8 +92,10 @@ func (k kubeadmCluster) answers(t *testing.T, u *user) error {
 	if r := u.run(t, "kubectl", "", "wait", "--for=condition=Ready", "pods", "--all", "-A", "--field-selector=status.phase!=Failed,status.phase!=Succeeded", "--timeout=20s"); r.code != 0 {
 		return fmt.Errorf("%s", r)
 	}
-	if out, err := u.lab.Run(t.Context(), "cp-1", "curl -sS -m 20 '"+k.byName()+"'"); err != nil || !strings.Contains(out, "hello-") {
-		return errors.Join(fmt.Errorf("the client: %s", out), err)
+	for range 10 { // so that each pod has answered
+		if out, err := u.lab.Run(t.Context(), "cp-1", "curl -sS -m 20 '"+k.byName()+"'"); err != nil || !strings.Contains(out, "hello-") {
+			return errors.Join(fmt.Errorf("the client: %s", out), err)
+		}
 	}
 	return nil
 }
