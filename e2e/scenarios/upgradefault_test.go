@@ -102,9 +102,9 @@ func TestUpgradeInterrupted(t *testing.T) {
 		t.FailNow()
 	}
 	t.Run("muster is killed, and a node loses power", func(t *testing.T) {
-		const firstServer, lastScheduler = "control-plane                    done", "kubelet (announce"
+		const firstServer, firstDrain = "control-plane                    done", "maintenance (drain-"
 		t.Log(u.runUntil(t, firstServer, func(p *os.Process) { _ = p.Kill() }, "muster", "apply"))
-		r := u.runUntil(t, lastScheduler, func(*os.Process) { _ = u.lab.Kill(t.Context(), "w-1") }, "muster", "apply")
+		r := u.runUntil(t, firstDrain, func(*os.Process) { _ = u.lab.Kill(t.Context(), "w-1") }, "muster", "apply")
 		if t.Log(r); r.code == 0 {
 			t.Error("w-1 was off")
 		}
