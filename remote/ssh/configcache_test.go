@@ -16,7 +16,7 @@ import (
 // TestCachedRoutesAreThoseOfOpenSSH compares the route to each host with the one that ssh returns for it alone.
 func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("OpenSSH's client is not installed")
+		t.Fatalf("%v: `make tools` installs it", err)
 	}
 	hosts := []string{"a-1", "a-2", "b-1", "10.0.0.1", "10.0.0.2"}
 	for _, c := range []struct {
@@ -70,7 +70,7 @@ func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 func TestSystemsConfigurationIsNotPartOfTheLastBlock(t *testing.T) {
 	program, err := exec.LookPath("ssh")
 	if err != nil {
-		t.Skip("OpenSSH's client is not installed")
+		t.Fatalf("%v: `make tools` installs it", err)
 	}
 	c := client{program: program, text: withSystem([]byte("Host other\n User git"), []byte("ProxyJump gate\n"))}
 	if got, err := c.ask(t.Context(), inventory.SSH{Host: "w-1"}); err != nil || got.get("proxyjump") != "gate" || got.get("user") != "root" {
