@@ -32,10 +32,10 @@ type login struct {
 }
 
 // prepare collects the keys. Configured keys come first, because a machine closes
-// the connection after a few wrong ones (MaxAuthTries).
-func prepare(ctx context.Context, h hop, o Options) (*login, io.Closer) {
+// the connection after a few wrong ones (MaxAuthTries). The SSH agent is used through wrap.
+func prepare(ctx context.Context, h hop, o Options, wrap func(io.ReadWriter) io.ReadWriter) (*login, io.Closer) {
 	l := &login{password: h.password}
-	keys, conn := l.agentKeys(ctx, h)
+	keys, conn := l.agentKeys(ctx, h, wrap)
 	if h.named {
 		l.files(h, keys, o.Ask != nil)
 		l.agent(h, keys)
@@ -48,7 +48,7 @@ func prepare(ctx context.Context, h hop, o Options) (*login, io.Closer) {
 
 // agentKeys lists the agent's keys. The connection must stay open while they are
 // used.
-func (l *login) agentKeys(ctx context.Context, h hop) ([]xssh.Signer, io.Closer) {
+func (l *login) agentKeys(ctx context.Context, h hop, wrap func(io.ReadWriter) io.ReadWriter) ([]xssh.Signer, io.Closer) {
 	if h.agent == "" {
 		return nil, io.NopCloser(nil)
 	}
@@ -59,7 +59,7 @@ func (l *login) agentKeys(ctx context.Context, h hop) ([]xssh.Signer, io.Closer)
 		return nil, io.NopCloser(nil)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // an agent may wait for its user
-	keys, err := agent.NewClient(conn).Signers()
+	keys, err := agent.NewClient(wrap(conn)).Signers()
 	if err != nil {
 		l.note("agent", fmt.Sprintf("cannot be used: %v", err))
 	}

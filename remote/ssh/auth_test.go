@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
@@ -86,6 +87,22 @@ func TestLoginThatGivesUpEarly(t *testing.T) {
 // startAgent serves keys on a socket, as ssh-agent does.
 func startAgent(t *testing.T, keys ...sshtest.Key) string {
 	t.Helper()
+	return startSlowAgent(t, func() {}, keys...)
+}
+
+// slowAgent calls wait before each signature.
+type slowAgent struct {
+	agent.Agent
+	wait func()
+}
+
+func (a slowAgent) Sign(key xssh.PublicKey, data []byte) (*xssh.Signature, error) {
+	a.wait()
+	return a.Agent.Sign(key, data)
+}
+
+func startSlowAgent(t *testing.T, wait func(), keys ...sshtest.Key) string {
+	t.Helper()
 	ring := agent.NewKeyring()
 	for _, k := range keys {
 		if err := ring.Add(agent.AddedKey{PrivateKey: k.Private}); err != nil {
@@ -104,10 +121,36 @@ func startAgent(t *testing.T, keys ...sshtest.Key) string {
 			if err != nil {
 				return
 			}
-			go func() { _ = agent.ServeAgent(ring, c); c.Close() }()
+			go func() { _ = agent.ServeAgent(slowAgent{ring, wait}, c); c.Close() }()
 		}
 	}()
 	return path
+}
+
+// A key on a smart card signs for one host after the other.
+func TestSlowAgentIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	h, o := f.host(), f.options()
+	h.SSH.Keys, h.SSH.Agent, o.Timeout = nil, true, time.Second
+	o.AgentSocket = startSlowAgent(t, func() { time.Sleep(2 * o.Timeout) }, f.key)
+	c, err := ssh.Dial(t.Context(), h, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}
+
+func TestSilentAgentIsNamed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	h, o := f.host(), f.options()
+	h.SSH.Keys, h.SSH.Agent, o.Timeout = nil, true, time.Second
+	o.AgentSocket = startSlowAgent(t, func() { <-t.Context().Done() }, f.key)
+	_, err := ssh.Dial(t.Context(), h, o)
+	if failed := new(ssh.UnreachableError); !errors.As(err, &failed) || failed.Reason != ssh.SlowAgent {
+		t.Errorf("got %v, want the agent as the reason", err)
+	}
 }
 
 func TestLoginByAgent(t *testing.T) {

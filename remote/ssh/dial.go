@@ -81,14 +81,14 @@ const silentTries = 7
 // tryAgain logs in, and repeats it while the machine refuses logins for a reason
 // that passes.
 func (c *Conn) tryAgain(ctx context.Context) (t *transport, locked string, err error) {
-	limited, cancel := context.WithTimeout(ctx, c.options.Timeout)
-	defer cancel()
+	limited, limit := newLoginTimer(ctx, c.options.Timeout)
+	defer limit.stop()
 	wait := backoff.NewExponentialBackOff()
 	wait.InitialInterval, wait.MaxInterval = 100*time.Millisecond, time.Second
 	silent := 0
 	t, again := backoff.Retry(limited, func() (*transport, error) {
 		var t *transport
-		t, locked, err = c.login(ctx, limited)
+		t, locked, err = c.login(ctx, limited, limit)
 		var closed *UnreachableError
 		if err == nil || !errors.As(err, &closed) || !slices.Contains([]Reason{Closed, Busy, ProxyBusy}, closed.Reason) {
 			return t, permanent(err)
@@ -118,16 +118,16 @@ func permanent(err error) error {
 }
 
 // login connects to the machine and logs in once. locked is a key file that the
-// machine would accept if its passphrase were known. limited is ctx with a
-// shorter deadline.
-func (c *Conn) login(ctx, limited context.Context) (t *transport, locked string, err error) {
+// machine would accept if its passphrase were known. limited is ctx until
+// limit ends it.
+func (c *Conn) login(ctx, limited context.Context, limit *loginTimer) (t *transport, locked string, err error) {
 	h := c.target
 	fail := func(reason Reason, err error) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("reach %s: %w", h.address(), context.Cause(ctx))
 		}
 		if limited.Err() != nil {
-			reason, err = Timeout, fmt.Errorf("after %s: %w", c.options.Timeout, limited.Err())
+			reason, err = limit.expired()
 		}
 		return &UnreachableError{Address: h.address(), Bastion: c.through(), Hop: h.bastion, Reason: reason, Err: err}
 	}
@@ -140,7 +140,7 @@ func (c *Conn) login(ctx, limited context.Context) (t *transport, locked string,
 		return nil, "", fail(reasonOf(err), err)
 	}
 	l := newLink(raw)
-	entry, agentConn := prepare(limited, h, c.options)
+	entry, agentConn := prepare(limited, h, c.options, limit.excluding)
 	defer agentConn.Close()
 	client, err := handshake(limited, l, h, check, entry)
 	if err == nil {

@@ -113,6 +113,7 @@ const (
 	NoForward   Reason = "the bastion forbids forwarding"
 	TooOld      Reason = "no algorithm in common"
 	ProxyBusy   Reason = "the server of the ProxyCommand closes connections"
+	SlowAgent   Reason = "the SSH agent has not answered"
 	OtherReason Reason = "not reached"
 )
 
@@ -150,6 +151,8 @@ func (e *UnreachableError) remedy() string {
 		return "raise MaxStartups in its sshd_config, or wait: it also turns away addresses from which logins were refused"
 	case ProxyBusy:
 		return "is that server up, and are its MaxStartups high enough? ProxyJump needs one login for all hosts"
+	case SlowAgent:
+		return "does it wait for a PIN, a confirmation or a touch of the key? It gets one request for each host"
 	case TooOld:
 		return "update the machine's SSH server: it offers only what is no longer safe"
 	}

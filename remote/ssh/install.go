@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -84,7 +85,7 @@ func PublicKey(ctx context.Context, host inventory.Host, o Options) (line, made 
 		return "", "", err
 	}
 	h := hops[len(hops)-1]
-	l, agentConn := prepare(ctx, h, o)
+	l, agentConn := prepare(ctx, h, o, func(agent io.ReadWriter) io.ReadWriter { return agent })
 	defer agentConn.Close()
 	for _, s := range l.signers {
 		if _, certified := s.PublicKey().(*xssh.Certificate); !certified {

@@ -28,7 +28,7 @@ type Options struct {
 	// connections; nil if there is no terminal.
 	Ask func(ctx context.Context, question string) ([]byte, error)
 	// Timeout limits connecting and logging in to each machine of a chain; 15 s
-	// if zero.
+	// if zero. Waiting for the SSH agent does not count, and may take eight times as long.
 	Timeout time.Duration
 	// KeepAlive is the interval of keepalives on an idle connection; 20 s if
 	// zero. A dead link is detected after at most three times as long: a host that
