@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // Sign returns a certificate for a CSR, signed by a CA of the cluster on any control
@@ -23,6 +25,63 @@ func (p *Pool) Sign(ctx context.Context, req pki.Request, csr []byte) ([]byte, e
 // pki.ServiceAccounts.
 func (p *Pool) Authority(ctx context.Context, ca pki.CA) ([]byte, error) {
 	return p.askControlPlane(ctx, "", protocol.Request{Op: protocol.OpAuthority, Name: string(ca)})
+}
+
+// authorities are the certificates of CAs that the first control plane has returned since it last changed, or since
+// facts were collected.
+type authorities struct {
+	mu  sync.Mutex
+	all map[pki.CA]*once[[]byte]
+}
+
+func (a *authorities) of(ca pki.CA) *once[[]byte] {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.all == nil {
+		a.all = make(map[pki.CA]*once[[]byte])
+	}
+	if a.all[ca] == nil {
+		a.all[ca] = new(once[[]byte])
+	}
+	return a.all[ca]
+}
+
+func (a *authorities) forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.all = nil
+}
+
+// withAuthorities returns a host's steps with the certificates of the CAs that they copy. Else each host would request
+// them one after the other, in two round trips each and in thousands of calls to one control plane. Steps still do if the
+// first control plane returns none, and on that host, where an earlier step may change the CA.
+func (p *Pool) withAuthorities(ctx context.Context, name string, steps step.List) step.List {
+	copied := func(s step.Step) bool { _, is := s.(step.CACopy); return is }
+	if !slices.ContainsFunc(steps, copied) || p.signer() == name {
+		return steps
+	}
+	steps = slices.Clone(steps)
+	var all sync.WaitGroup
+	for i, s := range steps {
+		if s, ok := s.(step.CACopy); ok {
+			all.Go(func() {
+				cert, _ := p.authorities.of(s.Copies()).get(ctx, func() ([]byte, error) {
+					return p.askHost(ctx, p.signer(), protocol.Request{Op: protocol.OpAuthority, Name: string(s.Copies())})
+				})
+				steps[i] = s.With(cert)
+			})
+		}
+	}
+	all.Wait()
+	return steps
+}
+
+// signer returns the control plane that is asked first; empty if the inventory has none.
+func (p *Pool) signer() string {
+	if names := p.controlPlanes(); len(names) > 0 {
+		return names[0]
+	}
+	return ""
 }
 
 // sharedKey fetches the key of a CA for the control plane named to.

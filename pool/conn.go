@@ -60,7 +60,7 @@ func (c *Conn) begin(ctx context.Context, found node) error {
 	if err := c.upload(ctx, found); err != nil {
 		return fmt.Errorf("install muster-node: %w", err)
 	}
-	if err := c.start(ctx); err != nil {
+	if err := c.start(ctx, found.process); err != nil {
 		return fmt.Errorf("start muster-node: %w", err)
 	}
 	return nil
@@ -99,14 +99,20 @@ func (c *Conn) upload(ctx context.Context, found node) error {
 	return nil
 }
 
-// start starts muster-node. The process ends with the connection, not with ctx, which
-// belongs to the first caller that needs the host.
-func (c *Conn) start(ctx context.Context) error {
+// outliving returns a context that ends with ctx only until detach is called.
+func outliving(ctx context.Context) (life context.Context, detach func() bool) {
 	life, end := context.WithCancelCause(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { end(context.Cause(ctx)) })
-	defer stop()
-	process, err := c.ssh.Start(life, remote.Cmd{Argv: []string{nodePath, "serve"}})
-	if err != nil {
+	return life, context.AfterFunc(ctx, func() { end(context.Cause(ctx)) })
+}
+
+// start opens a session with process, a muster-node, or starts one if that is nil. The process ends with the
+// connection, not with ctx, which belongs to the first caller that needs the host.
+func (c *Conn) start(ctx context.Context, process *ssh.Session) (err error) {
+	life, detach := outliving(ctx)
+	defer detach()
+	if process != nil {
+		context.AfterFunc(life, func() { _ = process.Close() })
+	} else if process, err = c.ssh.Start(life, remote.Cmd{Argv: []string{nodePath, "serve"}}); err != nil {
 		return err
 	}
 	if c.session, err = protocol.Client(stream{process}); err != nil {
@@ -189,6 +195,10 @@ const notExecutable = 126
 // greet checks that both sides have the same version of the protocol, and takes the
 // host's lock if Pool.Locked is set.
 func (c *Conn) greet(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	locked := make(chan error, 1)
+	go func() { locked <- c.lock(ctx) }() // in the same round trip
 	hello, err := ask[protocol.Hello](ctx, c, helloTimeout, protocol.Request{Op: protocol.OpHello})
 	if err != nil {
 		return err
@@ -197,6 +207,10 @@ func (c *Conn) greet(ctx context.Context) error {
 		return fmt.Errorf("muster-node has version %d of the protocol, muster %d: use the bundle of this release of muster",
 			hello.Protocol, protocol.Version)
 	}
+	return <-locked
+}
+
+func (c *Conn) lock(ctx context.Context) error {
 	if !c.pool.Locked {
 		return nil
 	}
@@ -236,7 +250,16 @@ func (c *Conn) apply(ctx context.Context, r protocol.Request, each func(step.Eve
 			limit = max(limit, resetTimeout)
 		}
 	}
-	return c.listen(ctx, limit, r, each)
+	r.Steps = c.pool.withAuthorities(ctx, c.name, steps)
+	changed := false
+	err := c.listen(ctx, limit, r, func(e step.Event) {
+		changed = changed || e.State == step.Changed
+		each(e)
+	})
+	if !check && (changed || err != nil) && c.name == c.pool.signer() {
+		c.pool.authorities.forget() // before the tasks that need this one begin
+	}
+	return err
 }
 
 // Handle answers a request of the host's muster-node.

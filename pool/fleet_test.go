@@ -152,8 +152,12 @@ func (m *machine) exec(c sshtest.Call) int {
 		if m.nodeSum == "" {
 			return 1
 		}
-		fmt.Fprintf(c.Stdout, "%s  /opt/muster/bin/muster-node\n", m.nodeSum)
-		return 0
+		if !strings.Contains(c.Line, m.nodeSum) {
+			fmt.Fprintln(c.Stdout, m.nodeSum)
+			return 0
+		}
+		fmt.Fprintln(c.Stdout, m.nodeSum, "started")
+		fallthrough
 	case "/opt/muster/bin/muster-node serve":
 		if m.complaint != "" {
 			fmt.Fprintln(c.Stderr, m.complaint)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/muster-project/muster/bundle"
@@ -33,61 +34,88 @@ var architectures = map[string]string{"x86_64": "amd64", "aarch64": "arm64"}
 type node struct {
 	sum  string      // hex SHA-256 of the program that the host has; empty if it has none
 	file bundle.File // of the bundle, for the host's architecture
+	// process is the program if sumScript has started it; else nil.
+	process *ssh.Session
 }
 
 // installed reports whether the host has the program of the bundle.
 func (n node) installed() bool { return n.file.Name != "" && n.sum == n.file.SHA256 }
 
-// lookForNode returns the muster-node of a host. It needs to become root on the host.
+// lookForNode returns the muster-node of a host. It needs to become root on the host. If the program is
+// installed, the caller must go on to Host: a muster-node that gets no call exits after some minutes.
 func (p *Pool) lookForNode(ctx context.Context, name string) (node, error) {
 	return p.host(name).node.get(ctx, func() (node, error) {
-		if _, err := p.Link(ctx, name); err != nil {
+		link, err := p.Link(ctx, name)
+		if err != nil {
 			return node{}, err
 		}
 		watched, _, stop := watch(ctx, p.timeout(answerTimeout), "reading the checksum of muster-node")
 		defer stop()
-		found, err := p.compareNode(watched, name)
+		found, err := p.compareNode(watched, link)
 		return found, silent(watched, err)
 	})
 }
 
-// sumScript prints the SHA-256 of a file: the one that muster-node has noted for the file as it is now, or else that
-// of its content. Arguments: the file, and host.SumsPath.
+// sumScript prints the SHA-256 of muster-node: the one that it has noted for the file as it is now, or else that
+// of its content. If that is one of the bundle's, the line ends with " started" and the script becomes the program, which
+// saves the three round trips of another command. Arguments: the file, host.SumsPath, and the sums of the bundle.
 const sumScript = `id=$(stat -c '%d %i %s %.9Y %.9Z' -- "$1" 2> /dev/null | tr -d .,)
-known=$(grep -o "[{,].$id.:.[0-9a-f]*" "$2" 2> /dev/null | tail -c 65)
-if [ ${#known} = 64 ]; then echo "$known  $1"; else sha256sum "$1"; fi`
+sum=$(grep -o "[{,].$id.:.[0-9a-f]*" "$2" 2> /dev/null | tail -c 65)
+[ ${#sum} = 64 ] || sum=$(sha256sum "$1") || exit
+sum=${sum%% *}
+case " $3 " in *" $sum "*) echo "$sum started"; exec "$1" serve; esac
+echo "$sum"`
 
-func (p *Pool) compareNode(ctx context.Context, name string) (node, error) {
-	out, err := p.Run(ctx, name, "sh", "-c", sumScript, "muster-sum", nodePath, api.SumsPath)
-	var sudo *ssh.SudoError
-	var exit *remote.ExitError
-	sum, _, _ := strings.Cut(string(out), " ")
-	if !errors.As(err, &sudo) && errors.As(err, &exit) {
-		sum, err = "", nil // sha256sum ran and found nothing
+// maxSumLine limits what is read of sumScript's line, in bytes.
+const maxSumLine = 256
+
+func (p *Pool) compareNode(ctx context.Context, link *ssh.Conn) (node, error) {
+	programs := p.nodePrograms()
+	var sums []string
+	for _, file := range programs {
+		sums = append(sums, file.SHA256)
 	}
+	life, detach := outliving(ctx)
+	defer detach()
+	script := remote.Cmd{Name: "muster-node", Argv: []string{"sh", "-c", sumScript, "muster-sum", nodePath, api.SumsPath, strings.Join(sums, " ")}}
+	process, err := link.Start(life, script)
 	if err != nil {
 		return node{}, err
 	}
-	file, err := p.nodeFor(ctx, name, sum)
-	return node{sum, file}, err
-}
-
-// nodeFor returns the bundle's muster-node for a host. The host's architecture is only read
-// if the host does not have one of them already, which sum, its checksum, shows.
-func (p *Pool) nodeFor(ctx context.Context, name, sum string) (bundle.File, error) {
-	programs := map[string]bundle.File{}
-	for _, arch := range bundle.Architectures() {
-		file, ok := p.nodeOf(arch)
-		if ok && file.SHA256 == sum {
-			return file, nil
-		}
-		if ok {
-			programs[arch] = file
+	sum, rest, _ := strings.Cut(readLine(process), " ")
+	for _, file := range programs {
+		if file.SHA256 == sum && rest == "started" {
+			return node{sum, file, process}, nil
 		}
 	}
-	link, err := p.Link(ctx, name)
-	if err != nil {
-		return bundle.File{}, err
+	defer process.Close()
+	if err := process.Wait(); errors.As(err, new(*remote.ExitError)) {
+		sum = "" // sha256sum ran and found nothing
+	} else if err != nil {
+		return node{}, err
+	}
+	file, err := nodeFor(ctx, link, programs, sum)
+	return node{sum: sum, file: file}, err
+}
+
+// readLine returns what r has before a newline or an error. It reads nothing after the newline.
+func readLine(r io.Reader) string {
+	var line []byte
+	for b := make([]byte, 1); len(line) < maxSumLine; line = append(line, b[0]) {
+		if _, err := io.ReadFull(r, b); err != nil || b[0] == '\n' {
+			break
+		}
+	}
+	return string(line)
+}
+
+// nodeFor returns the one of programs that a host needs. The host's architecture is only read
+// if the host does not have one of them already, which sum, its checksum, shows.
+func nodeFor(ctx context.Context, link *ssh.Conn, programs map[string]bundle.File, sum string) (bundle.File, error) {
+	for _, file := range programs {
+		if file.SHA256 == sum {
+			return file, nil
+		}
 	}
 	machine := "x86_64" // a host without uname fails the checks later
 	if result, err := link.Run(ctx, remote.Cmd{Argv: []string{"uname", "-m"}}); err == nil {
@@ -100,11 +128,17 @@ func (p *Pool) nodeFor(ctx context.Context, name, sum string) (bundle.File, erro
 	return file, nil // without a name if the bundle has none at all, which upload reports
 }
 
-// nodeOf returns the bundle's muster-node for an architecture, if it has one.
-func (p *Pool) nodeOf(arch string) (bundle.File, bool) {
-	artifact, err := p.Bundle.Lookup(bundle.NameFor("muster-node", arch))
-	if err != nil {
-		return bundle.File{}, false
+// nodePrograms returns the bundle's muster-node for each architecture that it has one for.
+func (p *Pool) nodePrograms() map[string]bundle.File {
+	programs := map[string]bundle.File{}
+	for _, arch := range bundle.Architectures() {
+		artifact, err := p.Bundle.Lookup(bundle.NameFor("muster-node", arch))
+		if err != nil {
+			continue
+		}
+		if file, ok := artifact.File("muster-node"); ok {
+			programs[arch] = file
+		}
 	}
-	return artifact.File("muster-node")
+	return programs
 }

@@ -10,6 +10,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,10 @@ import (
 	"github.com/muster-project/muster/services"
 )
 
+// DefaultAtOnce is the default of Pool.AtOnce. A login takes eight round trips and some milliseconds of CPU time, so at
+// a latency of 100 ms, as between continents, this many keep about one core busy.
+const DefaultAtOnce = 128
+
 // Pool holds one connection to each host. It connects on first use.
 type Pool struct {
 	Inventory inventory.Inventory
@@ -52,7 +57,7 @@ type Pool struct {
 	// Files opens content that hosts need and the bundle does not have, such as that of a
 	// backup, by its hex SHA-256; nil if there is none.
 	Files func(sum string) (content io.Reader, ok bool)
-	// AtOnce is how many hosts are connected to at a time; 0 means 64.
+	// AtOnce is how many logins are in progress at a time; 0 means DefaultAtOnce. Half as many hosts get muster-node at a time.
 	AtOnce int
 	// SilenceTimeout limits how long a host may send no data during a call; 0 means only
 	// the limit of each call.
@@ -61,11 +66,13 @@ type Pool struct {
 	// slow; 0 means 5 seconds.
 	PeerTimeout time.Duration
 
-	mu    sync.Mutex
-	hosts map[string]*host
-	gate  chan struct{}
+	mu      sync.Mutex
+	hosts   map[string]*host
+	logins  gate
+	uploads gate
 
-	config ssh.ConfigCache
+	config      ssh.ConfigCache
+	authorities authorities
 
 	index   sync.Once
 	indexed inventory.Inventory // see listed
@@ -90,7 +97,8 @@ func (p *Pool) host(name string) *host {
 	defer p.mu.Unlock()
 	if p.hosts == nil {
 		p.hosts = make(map[string]*host)
-		p.gate = make(chan struct{}, p.atOnce())
+		atOnce := cmp.Or(p.AtOnce, DefaultAtOnce)
+		p.logins, p.uploads = make(gate, atOnce), make(gate, (atOnce+1)/2)
 	}
 	if p.hosts[name] == nil {
 		p.hosts[name] = &host{}
@@ -104,18 +112,13 @@ func (p *Pool) listed() *inventory.Inventory {
 	return &p.indexed
 }
 
-func (p *Pool) atOnce() int {
-	if p.AtOnce > 0 {
-		return p.AtOnce
-	}
-	return 64
-}
+// gate limits how many hosts do something at a time, to its capacity.
+type gate chan struct{}
 
-// enter waits until fewer than AtOnce hosts are being connected to.
-func (p *Pool) enter(ctx context.Context) (leave func(), err error) {
+func (g gate) enter(ctx context.Context) (leave func(), err error) {
 	select {
-	case p.gate <- struct{}{}:
-		return func() { <-p.gate }, nil
+	case g <- struct{}{}:
+		return func() { <-g }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -129,7 +132,7 @@ func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 		if !ok {
 			return nil, fmt.Errorf("the inventory has no host %s", name)
 		}
-		leave, err := p.enter(ctx)
+		leave, err := p.logins.enter(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -163,7 +166,7 @@ func (p *Pool) Host(ctx context.Context, name string) (*Conn, error) {
 		if found.installed() { // no upload shares the link with others
 			return p.open(ctx, name, link, found)
 		}
-		leave, err := p.enter(ctx)
+		leave, err := p.uploads.enter(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -261,6 +264,7 @@ func (p *Pool) current(ctx context.Context, name string) (*Conn, error) {
 // Facts collects the facts of all hosts at the same time. The error joins one
 // *HostError for each host that is missing in the map.
 func (p *Pool) Facts(ctx context.Context, names []string) (map[string]facts.Facts, error) {
+	p.authorities.forget() // another operator may have changed them, and Signer may change
 	return collect(names, func(name string) (facts.Facts, error) { return p.factsOf(ctx, name) })
 }
 

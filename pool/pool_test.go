@@ -216,8 +216,8 @@ func TestOneConnectionPerHost(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if asked := f.machines["w-1"].Commands(); len(asked) != 2 {
-		t.Errorf("asked for %q, want the sum of muster-node and muster-node once", asked)
+	if asked := f.machines["w-1"].Commands(); len(asked) != 1 {
+		t.Errorf("ran %q, want one command that compares muster-node and starts it", asked)
 	}
 }
 

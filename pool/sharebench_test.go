@@ -78,7 +78,7 @@ Bytes for 50 new hosts in five racks, with the bundle of Kubernetes %s. One bund
 | | operator, MB | muster-node in that, MB | operator, bundles | between hosts, MB | both, bundles |
 |---|---|---|---|---|---|
 %s
-Without sharing, the operator sends the last column. A check before the init uploads muster-node to each host, as in the last row.
+Without sharing, the operator sends the last column.
 The hosts are SSH servers and agents in one process, and connect to each other over the loopback. They fetch and check
 all blobs of the real plan, and execute nothing else. Times are not measured.
 `

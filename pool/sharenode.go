@@ -21,10 +21,8 @@ func (p *Pool) shareNode(ctx context.Context) (end func()) {
 		return func() {}
 	}
 	var offers []protocol.Offer
-	for _, arch := range bundle.Architectures() {
-		if file, ok := p.nodeOf(arch); ok {
-			offers = append(offers, protocol.Offer{Blob: file.SHA256, Path: nodePath, SHA256: file.SHA256, Plain: true})
-		}
+	for _, file := range p.nodePrograms() {
+		offers = append(offers, protocol.Offer{Blob: file.SHA256, Path: nodePath, SHA256: file.SHA256, Plain: true})
 	}
 	s := p.newSwarm(ctx, offers)
 	p.nodes.Store(s)

@@ -20,8 +20,8 @@ func TestSumScript(t *testing.T) {
 	noted := strings.Repeat("ab", 32)
 	expect := func(when, want string) {
 		t.Helper()
-		out, err := exec.Command("sh", "-c", pool.SumScript, "muster-sum", h.Path("/node"), h.Path(host.SumsPath)).Output()
-		if sum, _, _ := strings.Cut(string(out), " "); sum != want || (err != nil) != (want == "") {
+		out, err := exec.Command("sh", "-c", pool.SumScript, "muster-sum", h.Path("/node"), h.Path(host.SumsPath), "").Output()
+		if sum := strings.TrimSpace(string(out)); sum != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, want %q: %v", when, sum, want, err)
 		}
 	}
@@ -42,4 +42,22 @@ func TestSumScript(t *testing.T) {
 	}
 	expect("with a note", noted)
 	expect("after a change", write("two"))
+}
+
+func TestSumScriptStartsOnlyTheBundlesProgram(t *testing.T) {
+	h := &host.Host{Root: t.TempDir()}
+	const program = "#!/bin/sh\necho \"$1\"; cat\n"
+	if err := h.WriteFile("/node", 0o755, "", strings.NewReader(program)); err != nil {
+		t.Fatal(err)
+	}
+	sum, other := fmt.Sprintf("%x", sha256.Sum256([]byte(program))), strings.Repeat("ab", 32)
+	for sums, want := range map[string]string{
+		"": sum + "\n", other: sum + "\n", sum: sum + " started\nserve\ninput", other + " " + sum: sum + " started\nserve\ninput",
+	} {
+		cmd := exec.Command("sh", "-c", pool.SumScript, "muster-sum", h.Path("/node"), h.Path(host.SumsPath), sums)
+		cmd.Stdin = strings.NewReader("input")
+		if out, err := cmd.Output(); err != nil || string(out) != want {
+			t.Errorf("with the sums %q: %q, want %q: %v", sums, out, want, err)
+		}
+	}
 }

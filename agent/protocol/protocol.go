@@ -33,7 +33,7 @@ import (
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 18
+const Version = 19
 
 // Op names a call.
 type Op string

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/pool"
 )
 
 func newFleetCommand(s streams) *cobra.Command {
@@ -54,9 +55,6 @@ func (f *fleetFlags) addChoice(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&f.parallel, "parallel", 8, "`number` of clusters at a time")
 }
 
-// connections is how many hosts of all clusters are connected to at a time.
-const connections = 64
-
 // clusters reads the inventories of the fleet.
 func (f *fleetFlags) clusters(paths []string) ([]fleet.Cluster, error) {
 	selector, err := labels.Parse(f.selector)
@@ -89,7 +87,7 @@ func (f *fleetFlags) openWith(c fleet.Cluster, s streams, locked bool, p *fleetP
 	if err != nil {
 		return nil, err
 	}
-	one.Pool.AtOnce = max(connections/f.parallel, 1)
+	one.Pool.AtOnce = max(pool.DefaultAtOnce/f.parallel, 1) // the limit is for all clusters
 	one.Pool.SSH.Ask = p.asking(one.Pool.SSH.Ask)
 	one.Pool.SSH.Logf = func(format string, args ...any) { p.line(c.Name + ": " + fmt.Sprintf(format, args...)) }
 	return one, nil

@@ -84,7 +84,7 @@ func fitHost(address string) facts.Facts {
 func (n *fakeNode) exec(c sshtest.Call) int {
 	switch {
 	case strings.Contains(c.Line, " muster-sum "):
-		fmt.Fprintf(c.Stdout, "%s  /opt/muster/bin/muster-node\n", n.nodeSum)
+		fmt.Fprintln(c.Stdout, n.nodeSum) // without " started", so muster starts it
 		return 0
 	case strings.HasSuffix(c.Line, "/muster-node serve"):
 		session, err := protocol.Server(stdio{c.Stdin, c.Stdout})

@@ -160,7 +160,7 @@ func (f *execFlags) execIn(ctx context.Context, s streams, one *session) *execJS
 	for i, name := range names {
 		result.Hosts[i] = hostExecJSON{Host: name, ExitCode: -1}
 	}
-	fleet.Each(ctx, len(names), connections, func(i int) {
+	fleet.Each(ctx, len(names), pool.DefaultAtOnce, func(i int) {
 		h := &result.Hosts[i]
 		if f.output == "json" {
 			var kept beginning

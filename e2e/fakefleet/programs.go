@@ -34,12 +34,16 @@ func (m *Machine) shell(c sshtest.Call) int {
 	defer exit()
 	var out []byte
 	var err error
-	if argv := split(c.Line); slices.Equal(argv, []string{templates.BinDir + "/muster-node", "serve"}) && m.exists(argv[0]) {
-		err = p.serve(c.Stdin, c.Stdout)
-	} else {
+	argv := split(c.Line)
+	serves := slices.Equal(argv, []string{templates.BinDir + "/muster-node", "serve"}) && m.exists(argv[0])
+	if !serves {
 		out, err = p.Run(p.life, c.Stdin, argv...)
+		_, _ = c.Stdout.Write(out) // fails if the client has left
+		serves = slices.Contains(argv, "muster-sum") && strings.HasSuffix(string(out), " started\n")
 	}
-	_, _ = c.Stdout.Write(out) // fails if the client has left
+	if serves {
+		err = p.serve(c.Stdin, c.Stdout)
+	}
 	if err == nil {
 		return 0
 	}
@@ -130,7 +134,11 @@ func (p *process) sh(ctx context.Context, stdin io.Reader, argv []string) (strin
 	switch argv[min(3, len(argv)-1)] {
 	case "muster-sum":
 		content, err := p.cat(ctx, nil, argv[:5])
-		return fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(content)), argv[4]), err
+		sum := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
+		if strings.Contains(argv[6], sum) {
+			sum += " started" // by Machine.shell
+		}
+		return sum + "\n", err
 	case "muster-upload", "muster-download":
 		return p.upload(ctx, stdin, argv)
 	}

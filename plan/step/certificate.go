@@ -141,10 +141,37 @@ func (s SigningKey) Do(_ context.Context, h *host.Host) error {
 	return h.WriteFile(s.PublicPath, 0o644, "", bytes.NewReader(public))
 }
 
+// CACopy is a step that copies the certificate of a CA from a control plane. It requests the certificate unless it was
+// sent with it.
+type CACopy interface {
+	// Copies returns the CA.
+	Copies() pki.CA
+	// With returns the step with the CA's current certificate, in PEM.
+	With(cert []byte) Step
+}
+
+// currentCA returns sent, or requests the certificate of a CA if that is empty.
+func currentCA(ctx context.Context, h *host.Host, ca pki.CA, sent string) ([]byte, error) {
+	if sent != "" {
+		return []byte(sent), nil
+	}
+	return h.Upstream.Authority(ctx, ca)
+}
+
 // Trust copies the certificate of a CA whose key is on another host.
 type Trust struct {
-	CA   pki.CA
-	Path string
+	CA      pki.CA
+	Path    string
+	Current string `json:",omitempty"` // see CACopy
+}
+
+// Copies implements CACopy.
+func (t Trust) Copies() pki.CA { return t.CA }
+
+// With implements CACopy.
+func (t Trust) With(cert []byte) Step {
+	t.Current = string(cert)
+	return t
 }
 
 func (t Trust) String() string   { return fmt.Sprintf("trust %s CA in %s", t.CA, t.Path) }
@@ -160,13 +187,13 @@ func (t Trust) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	want, err := h.Upstream.Authority(ctx, t.CA)
+	want, err := currentCA(ctx, h, t.CA, t.Current)
 	return err == nil && bytes.Equal(got, want), err
 }
 
 // Do fetches the certificate.
 func (t Trust) Do(ctx context.Context, h *host.Host) error {
-	cert, err := h.Upstream.Authority(ctx, t.CA)
+	cert, err := currentCA(ctx, h, t.CA, t.Current)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,16 @@ type SharedKey struct {
 	CA                pki.CA // see pki.IsShared
 	CertPath, KeyPath string
 	Owner             string // of the key
+	Current           string `json:",omitempty"` // see CACopy
+}
+
+// Copies implements CACopy.
+func (s SharedKey) Copies() pki.CA { return s.CA }
+
+// With implements CACopy.
+func (s SharedKey) With(cert []byte) Step {
+	s.Current = string(cert)
+	return s
 }
 
 func (SharedKey) readsClock() {}
@@ -40,7 +50,7 @@ func (s SharedKey) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil || pair == nil {
 		return false, err
 	}
-	want, err := h.Upstream.Authority(ctx, s.CA)
+	want, err := currentCA(ctx, h, s.CA, s.Current)
 	return err == nil && bytes.Equal(pair[0], want) && s.belongs(pair[0], pair[1], h), err
 }
 
@@ -59,7 +69,7 @@ func (s SharedKey) belongs(cert, key []byte, h *host.Host) bool {
 // Do fetches both files. It does not replace an existing key of another CA, which may
 // be the only copy of another cluster's.
 func (s SharedKey) Do(ctx context.Context, h *host.Host) error {
-	cert, err := h.Upstream.Authority(ctx, s.CA)
+	cert, err := currentCA(ctx, h, s.CA, s.Current)
 	if err != nil {
 		return err
 	}
