@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/inventory"
@@ -52,6 +53,9 @@ func (a *authorities) forget() {
 	a.all = nil
 }
 
+// maxSentCA limits the bytes that a control plane can add to the steps of every host.
+const maxSentCA = 16 << 10
+
 // withAuthorities returns a host's steps with the certificates of the CAs that they copy. Else each host would request
 // them one after the other, in two round trips each and in thousands of calls to one control plane. Steps still do if the
 // first control plane returns none, and on that host, where an earlier step may change the CA.
@@ -68,7 +72,9 @@ func (p *Pool) withAuthorities(ctx context.Context, name string, steps step.List
 				cert, _ := p.authorities.of(s.Copies()).get(ctx, func() ([]byte, error) {
 					return p.askHost(ctx, p.signer(), protocol.Request{Op: protocol.OpAuthority, Name: string(s.Copies())})
 				})
-				steps[i] = s.With(cert)
+				if len(cert) <= maxSentCA && utf8.Valid(cert) { // JSON would change other bytes
+					steps[i] = s.With(cert)
+				}
 			})
 		}
 	}

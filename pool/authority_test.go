@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -74,9 +75,12 @@ func TestHostsGetAChangedAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.machines["cp-1"].put(t, phases.PKI(pki.Kubernetes.CertFile()), string(cert))
+	f.machines["cp-1"].put(t, phases.PKI(pki.Kubernetes.CertFile()), "Latin-1: \xe4\n"+string(cert))
 	if _, err := f.Facts(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	expect("after a change by another operator", f.apply(t, "w-1", trust()))
+	if got, err := os.ReadFile(filepath.Join(f.machines["w-1"].root, trust().Path)); err != nil || !strings.Contains(string(got), "\xe4\n") {
+		t.Errorf("the copy is not exact: %q, %v", got, err)
+	}
 }

@@ -71,7 +71,7 @@ type Pool struct {
 	logins  gate
 	uploads gate
 
-	config      ssh.ConfigCache
+	dials       ssh.Cache
 	authorities authorities
 
 	index   sync.Once
@@ -138,7 +138,7 @@ func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 		}
 		defer leave()
 		options := p.SSH
-		options.Cache = &p.config
+		options.Cache = &p.dials
 		return ssh.Dial(ctx, target, options)
 	})
 }

@@ -35,7 +35,7 @@ type login struct {
 // the connection after a few wrong ones (MaxAuthTries). The SSH agent is used through wrap.
 func prepare(ctx context.Context, h hop, o Options, wrap func(io.ReadWriter) io.ReadWriter) (*login, io.Closer) {
 	l := &login{password: h.password}
-	keys, conn := l.agentKeys(ctx, h, wrap)
+	keys, conn := l.agentKeys(ctx, h, o.Cache, wrap)
 	if h.named {
 		l.files(h, keys, o.Ask != nil)
 		l.agent(h, keys)
@@ -48,8 +48,12 @@ func prepare(ctx context.Context, h hop, o Options, wrap func(io.ReadWriter) io.
 
 // agentKeys lists the agent's keys. The connection must stay open while they are
 // used.
-func (l *login) agentKeys(ctx context.Context, h hop, wrap func(io.ReadWriter) io.ReadWriter) ([]xssh.Signer, io.Closer) {
+func (l *login) agentKeys(ctx context.Context, h hop, cache *Cache, wrap func(io.ReadWriter) io.ReadWriter) ([]xssh.Signer, io.Closer) {
 	if h.agent == "" {
+		return nil, io.NopCloser(nil)
+	}
+	if cache.isSilent(h.agent) {
+		l.note("agent", "is not used: it has not answered for another host")
 		return nil, io.NopCloser(nil)
 	}
 	var d net.Dialer

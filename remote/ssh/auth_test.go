@@ -147,9 +147,20 @@ func TestSilentAgentIsNamed(t *testing.T) {
 	h, o := f.host(), f.options()
 	h.SSH.Keys, h.SSH.Agent, o.Timeout = nil, true, time.Second
 	o.AgentSocket = startSlowAgent(t, func() { <-t.Context().Done() }, f.key)
+	o.Cache = new(ssh.Cache)
 	_, err := ssh.Dial(t.Context(), h, o)
 	if failed := new(ssh.UnreachableError); !errors.As(err, &failed) || failed.Reason != ssh.SlowAgent {
 		t.Errorf("got %v, want the agent as the reason", err)
+	}
+	h.SSH.Keys = []string{f.key.Path}
+	c, err := ssh.Dial(t.Context(), h, o)
+	if err != nil {
+		t.Fatalf("the next login, with a key file: %v", err)
+	}
+	c.Close()
+	h.SSH.Keys = nil
+	if _, err := ssh.Dial(t.Context(), h, o); err == nil || !strings.Contains(err.Error(), "has not answered for another host") {
+		t.Errorf("the next login without one: %v", err)
 	}
 }
 

@@ -66,7 +66,7 @@ type client struct {
 	text    []byte // of the operator's file and that of the system
 	source  string // the operator's own file, for messages
 	home    string
-	cache   *ConfigCache
+	cache   *Cache
 }
 
 // newClient reads the configuration.

@@ -129,6 +129,9 @@ func (c *Conn) login(ctx, limited context.Context, limit *loginTimer) (t *transp
 		if limited.Err() != nil {
 			reason, err = limit.expired()
 		}
+		if reason == SlowAgent {
+			c.options.Cache.noteSilent(h.agent)
+		}
 		return &UnreachableError{Address: h.address(), Bastion: c.through(), Hop: h.bastion, Reason: reason, Err: err}
 	}
 	check, err := newVerifier(h, c.options.Logf)

@@ -76,6 +76,7 @@ func (t *loginTimer) resume() {
 // excluding returns a connection to the agent that pauses the timer from each request until its answer.
 func (t *loginTimer) excluding(agent io.ReadWriter) io.ReadWriter { return timedAgent{agent, t} }
 
+// timedAgent must have no Close: with one, agent.NewClient reads all the time and not only after a request.
 type timedAgent struct {
 	agent io.ReadWriter
 	timer *loginTimer

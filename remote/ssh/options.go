@@ -22,8 +22,8 @@ type Options struct {
 	// be missing. The program ssh reads it; without that program it is not
 	// applied.
 	ConfigFile string
-	// Cache keeps what ssh has read from the configuration; with nil it is read for each dial.
-	Cache *ConfigCache
+	// Cache saves later dials time. It may be nil.
+	Cache *Cache
 	// Ask asks the operator for the passphrase of a key file, once for all
 	// connections; nil if there is no terminal.
 	Ask func(ctx context.Context, question string) ([]byte, error)
@@ -46,7 +46,7 @@ func (o Options) withDefaults() Options {
 	o.Timeout = cmp.Or(o.Timeout, 15*time.Second)
 	o.KeepAlive = cmp.Or(o.KeepAlive, 20*time.Second)
 	if o.Dial == nil {
-		o.Dial = (&net.Dialer{}).DialContext
+		o.Dial = (&net.Dialer{Timeout: o.Timeout}).DialContext // which divides that among the addresses of a name
 	}
 	if o.Logf == nil {
 		o.Logf = func(string, ...any) {}

@@ -14,10 +14,27 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
-// ConfigCache keeps what the program ssh has read from the configuration, which costs more than
-// a login. Hosts to which the same lines apply share an entry. The zero value is empty; it is safe
-// for concurrent use by dials with the same Options.
-type ConfigCache struct{ entries sync.Map }
+// Cache keeps what dials have learned. The zero value is empty; it is safe for concurrent use by dials with the same Options.
+type Cache struct {
+	// entries are what the program ssh has read from the configuration, which costs more than a login. Hosts to
+	// which the same lines apply share an entry.
+	entries sync.Map
+	// silentAgents has the sockets of SSH agents that have not answered as keys. Later logins do not wait for them.
+	silentAgents sync.Map
+}
+
+func (c *Cache) noteSilent(agent string) {
+	if c != nil {
+		c.silentAgents.Store(agent, true)
+	}
+}
+
+func (c *Cache) isSilent(agent string) (silent bool) {
+	if c != nil {
+		_, silent = c.silentAgents.Load(agent)
+	}
+	return silent
+}
 
 // cacheKey has all that the settings of a destination depend on.
 type cacheKey struct {
@@ -33,7 +50,7 @@ type cacheEntry struct {
 }
 
 // get returns the settings of a destination, and calls ask unless they are known. Errors are not kept.
-func (c *ConfigCache) get(config []byte, s inventory.SSH, ask func() (settings, error)) (settings, error) {
+func (c *Cache) get(config []byte, s inventory.SSH, ask func() (settings, error)) (settings, error) {
 	if c == nil {
 		return ask()
 	}

@@ -46,7 +46,7 @@ func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 			}
 		}
 		cached := o
-		cached.Cache = new(ConfigCache)
+		cached.Cache = new(Cache)
 		for _, name := range hosts {
 			host := inventory.Host{SSH: inventory.SSH{Host: name}}
 			want, err := route(t.Context(), host, o)
