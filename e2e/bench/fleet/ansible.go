@@ -47,9 +47,6 @@ const filesPlay = factsPlay + `  - find: {paths: "{{ directories }}", recurse: t
 
 // runAnsible gathers facts over new connections, and then facts and files over the same ones.
 func (o options) runAnsible(ctx context.Context, f *fakefleet.Fleet) (facts, files cost, err error) {
-	if len(f.Machines) > o.ansible {
-		return facts, files, nil
-	}
 	defer func() {
 		for _, m := range f.Machines {
 			m.Cut() // which ends the processes of ControlPersist

@@ -27,6 +27,7 @@ type options struct {
 	hosts     []int
 	latencies []time.Duration
 	ansible   int // most hosts
+	runs      int
 	muster    string
 	dir       string
 	out       string
@@ -39,7 +40,8 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags.SetOutput(errOut)
 	flags.IntSliceVar(&o.hosts, "hosts", []int{10, 100, 1000}, "sizes of the fleets, at least 3")
 	flags.DurationSliceVar(&o.latencies, "latencies", []time.Duration{0, 20 * time.Millisecond, 100 * time.Millisecond}, "round-trip times")
-	flags.IntVar(&o.ansible, "ansible", 100, "size of the largest fleet on which ansible runs")
+	flags.IntVar(&o.ansible, "ansible", 1000, "size of the largest fleet on which ansible runs")
+	flags.IntVar(&o.runs, "runs", 3, "how often muster runs each command")
 	flags.StringVar(&o.muster, "muster", "", "the `program`; empty builds ./cmd/muster")
 	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
@@ -47,6 +49,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 		return flag.ErrHelp
 	} else if err != nil {
 		return err
+	}
+	if o.runs < 1 {
+		return errors.New("--runs must be at least 1")
 	}
 	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 {
 		return fmt.Errorf("%w: install Debian's package ansible-core, or add --ansible 0", err)
@@ -65,7 +70,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 			return err
 		}
 	}
-	var r results
+	r := results{runs: o.runs}
 	if r.bundles, err = o.bundlesSent(ctx); err != nil {
 		return fmt.Errorf("install %d hosts: %w", sharingHosts, err)
 	}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,10 +33,11 @@ const (
 
 // row is a command on a fleet.
 type row struct {
-	hosts           int
-	latency         time.Duration
-	command         string
-	muster, ansible cost // that of ansible is zero if it has not run
+	hosts            int
+	latency          time.Duration
+	command          string
+	muster, ansible  cost          // that of ansible is zero if it has not run
+	fastest, slowest time.Duration // of muster's runs
 }
 
 // cost is what one run of a program has taken.
@@ -53,8 +56,34 @@ func (o options) start(hosts int) (f *fakefleet.Fleet, stop func(), err error) {
 	return f, func() { _ = errors.Join(f.Close(), os.RemoveAll(dir)) }, err // the directory above is deleted at the end
 }
 
-// measure installs a cluster, and runs all commands on it.
+// measure returns a row for each latency and command. muster runs o.runs times, each time on a new fleet, and a row has the
+// run with the median time. ansible runs in the middle one.
 func (o options) measure(ctx context.Context, hosts int) ([]row, error) {
+	var all [][]row
+	for i := range o.runs {
+		rows, err := o.measureOnce(ctx, hosts, hosts <= o.ansible && i == o.runs/2)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, rows)
+	}
+	rows := slices.Clone(all[o.runs/2])
+	for i := range rows {
+		var costs []cost
+		for _, run := range all {
+			costs = append(costs, run[i].muster)
+		}
+		slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.wall, b.wall) })
+		rows[i].muster, rows[i].fastest, rows[i].slowest = costs[o.runs/2], costs[0].wall, costs[o.runs-1].wall
+		for _, c := range costs {
+			rows[i].muster.writes = max(rows[i].muster.writes, c.writes) // one write in any run is too many
+		}
+	}
+	return rows, nil
+}
+
+// measureOnce installs a cluster, and runs all commands on it.
+func (o options) measureOnce(ctx context.Context, hosts int, ansible bool) ([]row, error) {
 	f, stop, err := o.start(hosts)
 	if err != nil {
 		return nil, err
@@ -67,9 +96,11 @@ func (o options) measure(ctx context.Context, hosts int) ([]row, error) {
 	rows := []row{first}
 	for _, latency := range o.latencies {
 		f.SetLatency(latency)
-		facts, files, err := o.runAnsible(ctx, f)
-		if err != nil {
-			return nil, err
+		var facts, files cost
+		if ansible {
+			if facts, files, err = o.runAnsible(ctx, f); err != nil {
+				return nil, err
+			}
 		}
 		for _, r := range []row{{command: check, ansible: facts}, {command: preview, ansible: files}, {command: repeat, ansible: files}} {
 			r.hosts, r.latency = hosts, latency

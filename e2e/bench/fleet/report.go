@@ -12,6 +12,7 @@ import (
 )
 
 type results struct {
+	runs    int
 	rows    []row
 	bundles float64 // sent for sharingHosts
 }
@@ -22,25 +23,26 @@ Memory is the peak of the program's first process; ansible's forks and ssh clien
 
 ansible-core has pipelining, ControlPersist, 50 forks and the strategy free, and its modules run in this computer's Python. Beside check it gathers facts. Beside plan and apply
 it also compares the checksums of all installed files in a single task, over connections that are open already. It checks no port, unit, certificate or object of the API, and
-could repair nothing. It is not run on the largest fleets, for lack of time: its CPU time per host shows what they would take.
+could repair nothing.
 `
 
 func (r results) render(where document.Place) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Many hosts\n\n`go run ./e2e/bench/fleet --out docs/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began. One run each.\n\n%s\n",
-		where.Commit, where.Cores, where.Model, where.Kernel, where.Load, conditions)
+	fmt.Fprintf(&b, "## Many hosts\n\n`go run ./e2e/bench/fleet --out docs/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began. Of muster the median of %d runs, of ansible one run between them.\n\n%s\n",
+		where.Commit, where.Cores, where.Model, where.Kernel, where.Load, r.runs, conditions)
 	b.WriteString("| goal | measured | reached |\n|---|---|---|\n")
 	for _, g := range r.goals() {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", g.text, g.measured, map[bool]string{true: "yes", false: "**no**"}[g.reached])
 	}
-	b.WriteString("\n| hosts | latency, ms | command | muster, s | CPU, s | MB | kB per host | writes | ansible, s | CPU, s | MB | kB per host | ansible / muster |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("\n| hosts | latency, ms | command | muster, s | CPU, s | MB | kB per host | writes | fastest and slowest, s | ansible, s | CPU, s | MB | kB per host | ansible / muster |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, row := range r.rows {
 		peer := "not run | | | |"
 		if row.ansible.wall > 0 {
 			peer = fmt.Sprintf("%s | %.1f", row.ansible.cells(row.hosts), row.lead())
 		}
-		fmt.Fprintf(&b, "| %d | %d | %s | %s | %d | %s |\n", row.hosts, row.latency.Milliseconds(), row.command, row.muster.cells(row.hosts), row.muster.writes, peer)
+		fmt.Fprintf(&b, "| %d | %d | %s | %s | %d | %.1f, %.1f | %s |\n",
+			row.hosts, row.latency.Milliseconds(), row.command, row.muster.cells(row.hosts), row.muster.writes, row.fastest.Seconds(), row.slowest.Seconds(), peer)
 	}
 	return b.Bytes()
 }
