@@ -291,7 +291,7 @@ func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 
 // do executes the step, and sends what it waits for if the step reports that.
 func (e applier) do(ctx context.Context, s step.Step) error {
-	if err := e.later.NoteEdits(e.agent.Host, s.Touches()); err != nil {
+	if err := step.NoteEdits(e.agent.Host, s, e.later); err != nil {
 		return err
 	}
 	if _, is := s.(step.Handover); is {

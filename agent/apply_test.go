@@ -107,6 +107,9 @@ func TestRepairOfAnEditedFileRestartsItsService(t *testing.T) {
 	if restarts(steps...) {
 		t.Error("it was restarted again")
 	}
+	if err := os.WriteFile(h.agent.Host.Path("/etc/app.conf"), []byte("edited"), 0o644); err != nil || restarts(steps[0]) || !restarts(steps[1:]...) {
+		t.Errorf("it was not restarted after another task had restored the file (%v)", err)
+	}
 }
 
 // The file is not written yet when the unit is checked, and the unit is to be

@@ -3,6 +3,7 @@
 package fakefleet_test
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -41,6 +42,21 @@ func TestInstallRepeatReset(t *testing.T) {
 	written, err := f.Written(since)
 	if now := f.Counts(); err != nil || report.Changed > 0 || len(written) > 0 || now.Starts != before.Starts || now.APIWrites != before.APIWrites {
 		t.Errorf("the second run has changed %d steps and %q; counts %+v, before %+v: %v", report.Changed, written, now, before, err)
+	}
+
+	// Programs are restored by other tasks than those of their services.
+	for host, path := range map[string]string{"w-2": templates.BinDir + "/kubelet", "cp-2": templates.BinDir + "/containerd"} {
+		root := f.Machine(host).Root
+		if target, err := os.Readlink(root + path); err == nil {
+			path = target
+		}
+		if err := os.WriteFile(root+path, []byte("replaced by hand"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		before := f.Counts().Starts
+		if _, err := f.Reach(t.Context(), cluster.Converge{}); err != nil || f.Counts().Starts == before {
+			t.Errorf("%s of %s is restored, and no service was restarted: %v", path, host, err)
+		}
 	}
 
 	if _, err := f.Reach(t.Context(), cluster.Reset{}); err != nil {

@@ -63,7 +63,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 	if done, err := t.Done(ctx, h); err != nil || done {
 		return err
 	}
-	var names, sums []string
+	var names, stamps []string
 	for _, u := range t.Units {
 		state, err := h.Units.State(ctx, u.Name)
 		if err != nil {
@@ -72,11 +72,11 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 		if !state.Active || !state.Enabled {
 			return startEach(ctx, h, t.Units)
 		}
-		sum, err := u.hash(h)
+		stamp, err := u.stamp(h)
 		if err != nil {
 			return fmt.Errorf("hash inputs: %w", err)
 		}
-		names, sums = append(names, u.Name), append(sums, sum)
+		names, stamps = append(names, u.Name), append(stamps, stamp)
 	}
 	if err := mustRestart(h, names...); err != nil { // see Unit.Do
 		return err
@@ -89,7 +89,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	for i, u := range t.Units {
-		if err := h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(sums[i])); err != nil {
+		if err := h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(stamps[i])); err != nil {
 			return err
 		}
 	}

@@ -4,23 +4,19 @@ package step
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/muster-project/muster/host"
 )
 
 // Unit enables and starts a systemd unit, and restarts it if one of its inputs has
 // changed: its unit file, configuration, certificates or program. A stamp below /run
-// has the hash of the inputs with which the unit was last started. So a restart that
+// has the hashes of the inputs with which the unit was last started. So a restart that
 // was missed because of a lost connection is made up for, and a reboot, which restarts
 // all units, deletes the stamp.
 //
@@ -35,12 +31,7 @@ type Unit struct {
 	Leaves []string `json:",omitempty"`
 }
 
-const (
-	unitDir  = "/etc/systemd/system/"
-	stampDir = "/run/muster/units/"
-	// restartStamp matches no inputs.
-	restartStamp = "to be restarted"
-)
+const unitDir = "/etc/systemd/system/"
 
 func (u Unit) String() string { return "unit " + u.Name }
 
@@ -61,7 +52,7 @@ func (u Unit) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil || !state.Enabled || !state.Active {
 		return false, err
 	}
-	want, err := u.hash(h)
+	want, err := u.stamp(h)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -95,40 +86,6 @@ func (u Unit) affectedBy(touches []Touch) bool {
 	})
 }
 
-// NoteEdits is called before a step that precedes the list overwrites the touches. Units of the list whose inputs are
-// among them, and are not those of the stamp, are then restarted even if the step restores the inputs: an administrator may
-// have restarted them with the edited ones.
-func (l List) NoteEdits(h *host.Host, touches []Touch) error {
-	var names []string
-	for _, s := range l {
-		if r, is := s.(Revert); is && r.Target.Kind == TargetUnit {
-			s, _ = r.Step(h) // it reports an error in its turn
-		}
-		var units []Unit
-		switch s := s.(type) {
-		case Unit:
-			units = []Unit{s}
-		case Together:
-			units = s.Units
-		}
-		for _, u := range units {
-			if u.affectedBy(touches) && u.edited(h) {
-				names = append(names, u.Name)
-			}
-		}
-	}
-	return mustRestart(h, names...)
-}
-
-func (u Unit) edited(h *host.Host) bool {
-	stamp, err := os.ReadFile(h.Path(stampDir + u.Name))
-	if err != nil || string(stamp) == restartStamp {
-		return false // without a stamp, any write since the boot counts
-	}
-	now, err := u.hash(h)
-	return err != nil || now != string(stamp)
-}
-
 // startedAfterInputs reports whether no input has changed since the boot. The unit then
 // runs with the current inputs, although there is no stamp.
 func (u Unit) startedAfterInputs(_ context.Context, h *host.Host) (bool, error) {
@@ -153,7 +110,7 @@ func (u Unit) startedAfterInputs(_ context.Context, h *host.Host) (bool, error) 
 // Do restarts the unit, and then writes the stamp. After an interruption in between,
 // the next run restarts the unit again, also if that run returns to the former inputs.
 func (u Unit) Do(ctx context.Context, h *host.Host) error {
-	want, err := u.hash(h)
+	want, err := u.stamp(h)
 	if err != nil {
 		return fmt.Errorf("hash inputs: %w", err)
 	}
@@ -166,56 +123,10 @@ func (u Unit) Do(ctx context.Context, h *host.Host) error {
 	return h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(want))
 }
 
-// mustRestart makes the next step.Unit of each service restart it although its inputs are the same. A step in the task of
-// that Unit has to touch the stamp or an input, or the restart takes no slot of its lane.
-func mustRestart(h *host.Host, units ...string) error {
-	for _, unit := range units {
-		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader(restartStamp)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// StartTime returns when a service was started, by Unit or else by the boot. A later start that
-// changed none of its inputs does not count.
-func StartTime(h *host.Host, unit string) (time.Time, error) {
-	info, err := os.Stat(h.Path(stampDir + unit))
-	if errors.Is(err, fs.ErrNotExist) {
-		return bootTime(h)
-	}
-	if err != nil {
-		return time.Time{}, err
-	}
-	return info.ModTime(), nil
-}
-
 // Explain returns the unit's state and its last log lines.
 func (u Unit) Explain(ctx context.Context, h *host.Host) []string { return explainUnit(ctx, h, u.Name) }
 
 func (u Unit) inputs() []string { return append([]string{unitDir + u.Name}, u.Inputs...) }
-
-func (u Unit) hash(h *host.Host) (string, error) {
-	all := sha256.New()
-	for _, p := range u.inputs() {
-		s, err := inputSum(h, p)
-		if err != nil {
-			return "", err
-		}
-		fmt.Fprintf(all, "%s %s\n", p, s)
-	}
-	return hex.EncodeToString(all.Sum(nil)), nil
-}
-
-// inputSum returns the hash of what counts of an input.
-func inputSum(h *host.Host, file string) (string, error) {
-	if path.Ext(file) != ".crt" {
-		return h.Sum(file)
-	}
-	data, err := os.ReadFile(h.Path(file))
-	sum := sha256.Sum256(firstOf(data))
-	return hex.EncodeToString(sum[:]), err
-}
 
 func explainUnit(ctx context.Context, h *host.Host, name string) []string {
 	var lines []string
