@@ -134,11 +134,16 @@ func TestSlowAgentIsWaitedFor(t *testing.T) {
 	h, o := f.host(), f.options()
 	h.SSH.Keys, h.SSH.Agent, o.Timeout = nil, true, time.Second
 	o.AgentSocket = startSlowAgent(t, func() { time.Sleep(2 * o.Timeout) }, f.key)
+	logged := make(chan string, 10)
+	o.Logf = func(format string, _ ...any) { logged <- format }
 	c, err := ssh.Dial(t.Context(), h, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
+	if len(logged) == 0 || !strings.HasPrefix(<-logged, "waiting for the SSH agent") {
+		t.Error("the wait was not logged")
+	}
 }
 
 func TestSilentAgentIsNamed(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/muster-project/muster/inventory"
 )
@@ -21,7 +22,11 @@ type Cache struct {
 	entries sync.Map
 	// silentAgents has the sockets of SSH agents that have not answered as keys. Later logins do not wait for them.
 	silentAgents sync.Map
+	hinted       atomic.Bool
 }
+
+// firstHint reports whether no other login has logged that it waits for an agent.
+func (c *Cache) firstHint() bool { return c == nil || !c.hinted.Swap(true) }
 
 func (c *Cache) noteSilent(agent string) {
 	if c != nil {

@@ -81,7 +81,11 @@ const silentTries = 7
 // tryAgain logs in, and repeats it while the machine refuses logins for a reason
 // that passes.
 func (c *Conn) tryAgain(ctx context.Context) (t *transport, locked string, err error) {
-	limited, limit := newLoginTimer(ctx, c.options.Timeout)
+	limited, limit := newLoginTimer(ctx, c.options.Timeout, func() {
+		if c.options.Cache.firstHint() {
+			c.options.Logf("waiting for the SSH agent: does it need a PIN, a confirmation or a touch of the key?")
+		}
+	})
 	defer limit.stop()
 	wait := backoff.NewExponentialBackOff()
 	wait.InitialInterval, wait.MaxInterval = 100*time.Millisecond, time.Second

@@ -19,6 +19,7 @@ const agentFactor = 8
 type loginTimer struct {
 	timeout time.Duration
 	end     context.CancelFunc
+	hint    *time.Timer // runs while the timer is paused
 
 	mu     sync.Mutex
 	timer  *time.Timer
@@ -27,10 +28,12 @@ type loginTimer struct {
 	late   bool      // the timer has expired
 }
 
-// newLoginTimer returns a context that ends when the timer expires.
-func newLoginTimer(ctx context.Context, timeout time.Duration) (context.Context, *loginTimer) {
+// newLoginTimer returns a context that ends when the timer expires. It calls slow if the agent has not answered
+// a request for a third of timeout.
+func newLoginTimer(ctx context.Context, timeout time.Duration, slow func()) (context.Context, *loginTimer) {
 	limited, end := context.WithCancel(ctx)
-	t := &loginTimer{timeout: timeout, end: end, due: time.Now().Add(timeout)}
+	t := &loginTimer{timeout: timeout, end: end, due: time.Now().Add(timeout), hint: time.AfterFunc(timeout, slow)}
+	t.hint.Stop()
 	t.timer = time.AfterFunc(timeout, func() {
 		t.mu.Lock()
 		t.late = true
@@ -42,6 +45,7 @@ func newLoginTimer(ctx context.Context, timeout time.Duration) (context.Context,
 
 func (t *loginTimer) stop() {
 	t.timer.Stop()
+	t.hint.Stop()
 	t.end()
 }
 
@@ -61,6 +65,7 @@ func (t *loginTimer) pause() {
 	if t.paused.IsZero() && !t.late {
 		t.paused = time.Now()
 		t.timer.Reset(agentFactor * t.timeout)
+		t.hint.Reset(t.timeout / 3)
 	}
 }
 
@@ -70,6 +75,7 @@ func (t *loginTimer) resume() {
 	if !t.paused.IsZero() && !t.late {
 		t.due, t.paused = t.due.Add(time.Since(t.paused)), time.Time{}
 		t.timer.Reset(time.Until(t.due))
+		t.hint.Stop()
 	}
 }
 
