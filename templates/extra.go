@@ -50,6 +50,7 @@ func withFields(document []byte, fields map[string]any) ([]byte, error) {
 	var out bytes.Buffer
 	enc := yaml.NewEncoder(&out)
 	enc.SetIndent(2)
+	enc.CompactSeqIndent() // as in the templates, so that a plan shows only the fields as changed
 	err := enc.Encode(&base)
 	return out.Bytes(), err
 }
