@@ -39,6 +39,9 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	c.LeaveOut = func(inventory.Host, error) bool { return true }
 	s, err := c.Observe(ctx)
 	d.addLeftOut(s)
+	if err == nil && d.addUninstalled(s) {
+		return d, nil
+	}
 	if err == nil {
 		err = s.own(c.Inventory, c.Names())
 	}
@@ -66,13 +69,29 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	return d, err
 }
 
+const notInstalled = "it is not installed"
+
+// addUninstalled notes the hosts and returns true if no cluster is installed on any that has answered, as after
+// `muster check`. All steps would be listed.
+func (d *Drift) addUninstalled(s State) bool {
+	for _, f := range s.Facts {
+		if f.Cluster != "" {
+			return false
+		}
+	}
+	for name := range s.Facts {
+		d.Drifted[name] = []string{notInstalled}
+	}
+	return len(s.Facts) > 0
+}
+
 func (d *Drift) addLeftOut(s State) {
 	for name, err := range s.LeftOut {
 		switch {
 		case errors.Is(err, pool.ErrOtherRelease):
 			d.Drifted[name] = []string{"it has the programs of another bundle"}
 		case errors.Is(err, pool.ErrNotInstalled):
-			d.Drifted[name] = []string{"it is not installed"}
+			d.Drifted[name] = []string{notInstalled}
 		default:
 			d.Unknown[name] = err.Error()
 		}

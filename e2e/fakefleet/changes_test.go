@@ -4,6 +4,10 @@ package fakefleet_test
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -83,6 +87,13 @@ func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {
 	f.must(err)
 	defer f.Close()
 	shape := fakefleet.Shape{ControlPlanes: 1, Workers: 1}
+	f.open(func(c *cluster.Cluster) {
+		_, err := c.Observe(t.Context()) // as `muster check` does
+		f.must(err)
+		if d, err := c.Drift(t.Context(), cluster.Converge{}); err != nil || fmt.Sprint(d.Drifted["w-1"]) != "[it is not installed]" {
+			t.Errorf("drift before the install: %q, %v", d.Drifted["w-1"], err)
+		}
+	})
 	f.applySaved(shape)
 	f.refusesUndo("`muster reset`")
 
@@ -122,5 +133,35 @@ func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {
 	})
 	for _, line := range f.Violations() {
 		t.Error(line)
+	}
+}
+
+// Each file that only its owner may use is made writable for all.
+func TestApplyRestoresPrivateModes(t *testing.T) {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 3, Workers: 1})
+	f := changing{fleet, t}
+	f.must(err)
+	defer f.Close()
+	_, err = f.Reach(t.Context(), cluster.Converge{})
+	f.must(err)
+	var private []string
+	for _, m := range f.Machines {
+		for _, dir := range []string{"/etc", "/var/lib/kubelet"} {
+			f.must(filepath.WalkDir(m.Root+dir, func(path string, d fs.DirEntry, err error) error {
+				if info, _ := os.Lstat(path); err != nil || info.Mode() != 0o600 {
+					return err
+				}
+				private = append(private, path)
+				return os.Chmod(path, 0o666)
+			}))
+		}
+	}
+	f.drifts("drift on cp-1, cp-2, cp-3, w-1:")
+	_, err = f.Reach(t.Context(), cluster.Converge{})
+	f.must(err)
+	for _, path := range private {
+		if info, err := os.Lstat(path); err == nil && info.Mode() != 0o600 { // a key that was replaced is gone
+			t.Errorf("%s has the mode %s", path, info.Mode())
+		}
 	}
 }

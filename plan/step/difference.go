@@ -29,7 +29,11 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	for _, t := range s.Touches() {
 		if t.Kind == TouchPath && !t.Whole {
 			fmt.Fprintln(&state, t.Name, pathState(h, t.Name))
+			text.WriteString(exposure(h, t.Name))
 		}
+	}
+	if i, is := s.(Install); is {
+		text.WriteString(i.replaces(h))
 	}
 	all, _ := changes(ctx, h, s) // a step without them is shown by its text alone
 	for _, c := range all {
@@ -50,6 +54,31 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 		difference = difference[:strings.LastIndexByte(difference[:maxDifference], '\n')+1] + "(cut)\n"
 	}
 	return checksum("%s", state.String()), difference
+}
+
+// exposure returns a line for people if name is the file of a private key that not only its owner can use; else "".
+func exposure(h *host.Host, name string) string {
+	if path.Ext(name) != ".key" && name != KubeletClientCert && name != KubeletServingCert {
+		return ""
+	}
+	info, err := os.Stat(h.Path(name))
+	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o077 == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s has the mode %04o: other users may have read this key\n", name, info.Mode().Perm())
+}
+
+// replaces returns how the program that is there differs; "" if there is none.
+func (i Install) replaces(h *host.Host) string {
+	info, err := os.Lstat(h.Path(i.Path))
+	if err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	sum, _ := h.Sum(i.Path) // Done reports the error
+	if sum == i.Blob.SHA256 && info.Mode() == i.Mode {
+		return "(the file has another owner)\n"
+	}
+	return fmt.Sprintf("-sha256 %.12s, mode %04o\n+sha256 %.12s, mode %04o\n", sum, info.Mode().Perm(), i.Blob.SHA256, i.Mode)
 }
 
 // pathState describes the type, the mode and the content of a path. A file that not all users can read has its time

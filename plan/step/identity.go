@@ -49,7 +49,7 @@ func (i Identity) String() string { return "client certificate of " + i.Request.
 func (i Identity) Touches() []Touch { return paths(kubeletFirstCert, KubeletClientCert, i.Config) }
 
 // Done reports whether the kubelet has a certificate of this cluster's CA, and a
-// kubeconfig for this server.
+// kubeconfig for this server, which only root can use.
 func (i Identity) Done(_ context.Context, h *host.Host) (bool, error) {
 	usable, err := i.usable(h)
 	if err != nil || !usable {
@@ -60,7 +60,10 @@ func (i Identity) Done(_ context.Context, h *host.Host) (bool, error) {
 		return false, err
 	}
 	want, err := i.kubeconfig(files[0])
-	return err == nil && bytes.Equal(files[1], want), err
+	if err != nil || !bytes.Equal(files[1], want) {
+		return false, err
+	}
+	return h.HasAttributes(i.Config, 0o600, "")
 }
 
 // Do obtains a certificate unless the kubelet has one. It writes the kubeconfig
@@ -86,13 +89,13 @@ func (i Identity) Do(ctx context.Context, h *host.Host) error {
 	return h.WriteFile(i.Config, 0o600, "", bytes.NewReader(config))
 }
 
-// usable reports whether the kubelet has a certificate of its own for this cluster.
+// usable reports whether the kubelet has a certificate of its own for this cluster, whose key other users cannot read.
 func (i Identity) usable(h *host.Host) (bool, error) {
 	files, err := readAll(h, KubeletClientCert, i.CAPath)
 	if err != nil || files == nil {
 		return false, err
 	}
-	return kubeletCertUsable(files[0], files[1], i.Issuer, i.Request.CommonName, h.Now()), nil
+	return exposure(h, KubeletClientCert) == "" && kubeletCertUsable(files[0], files[1], i.Issuer, i.Request.CommonName, h.Now()), nil
 }
 
 // issue creates a key and obtains its certificate.

@@ -4,6 +4,7 @@ package step_test
 
 import (
 	"encoding/json"
+	"io/fs"
 	"reflect"
 	"strings"
 	"testing"
@@ -54,6 +55,7 @@ func TestInspect(t *testing.T) {
 		"password":      {"password: one\n", step.File{Path: path, Mode: 0o644, Data: "password: two\n"}, "(only secrets differ)\n"},
 		"beside one":    {"token: one\na\n", step.File{Path: path, Mode: 0o644, Data: "token: one\nb\n"}, "@@ -1,2 +1,2 @@\n token: [masked]\n-a\n+b\n"},
 		"key":           {key, step.File{Path: path, Mode: 0o644, Data: "a\n"}, "@@ -1,1 +1,1 @@\n-[masked]\n+a\n"},
+		"program":       {"a\n", step.Install{Path: path, Mode: 0o755, Blob: step.Blob{SHA256: "0123456789abcdef"}}, "-sha256 87428fc52280, mode 0644\n+sha256 0123456789ab, mode 0755\n"},
 		"key in binary": {"\xff\xfe", step.File{Path: path, Mode: 0o644, Data: "a\n"}, ""},
 	} {
 		w := steptest.New(t)
@@ -65,6 +67,16 @@ func TestInspect(t *testing.T) {
 		w.Write(c.next.Touches()[0].Name, 0o644, c.have+"more")
 		if later, _ := step.Inspect(t.Context(), w.Host, c.next); later == present {
 			t.Errorf("%s: an edit is not noticed", name)
+		}
+	}
+}
+
+func TestInspectNamesAnExposedKey(t *testing.T) {
+	w := steptest.New(t)
+	for mode, want := range map[fs.FileMode]string{0o600: "", 0o640: "/etc/ca.key has the mode 0640: other users may have read this key\n"} {
+		w.Write("/etc/ca.key", mode, "key")
+		if _, got := step.Inspect(t.Context(), w.Host, step.Authority{CertPath: "/etc/ca.crt", KeyPath: "/etc/ca.key"}); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

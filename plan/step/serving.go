@@ -19,9 +19,9 @@ import (
 const KubeletServingCert = "/var/lib/kubelet/pki/kubelet-server-current.pem"
 
 // ServingFrom removes a kubelet's serving certificate if it was not signed by the CA in
-// CAPath, or is not valid now, as one that was signed while a control plane's clock was wrong. The
-// kubelet requests a new one when it starts, and the next step.Unit restarts it. By itself it checks
-// neither which CA has signed the certificate, nor whether its time has begun.
+// CAPath, or is not valid now, as one that was signed while a control plane's clock was wrong, or if other
+// users can read its key. The kubelet requests a new one when it starts, and the next step.Unit restarts it. By
+// itself it checks neither which CA has signed the certificate, nor whether its time has begun.
 type ServingFrom struct {
 	CAPath string
 	Issuer string `json:",omitempty"` // as that of Certificate
@@ -41,7 +41,7 @@ func (s ServingFrom) Touches() []Touch {
 // Done reports whether there is no certificate, or a valid one.
 func (s ServingFrom) Done(_ context.Context, h *host.Host) (bool, error) {
 	cert, right, err := servingCert(h, s.CAPath, s.Issuer)
-	return err == nil && (cert == nil || right), err
+	return err == nil && (cert == nil || right && exposure(h, KubeletServingCert) == ""), err
 }
 
 // Do removes the certificate.
@@ -85,12 +85,12 @@ func (s Serves) Explain(ctx context.Context, h *host.Host) []string {
 // servingCert returns the serving certificate, PEM, or nil if there is none, and whether
 // the CA has signed it and it is valid now.
 func servingCert(h *host.Host, caPath, issuer string) (cert []byte, right bool, err error) {
-	ca, err := os.ReadFile(h.Path(caPath))
-	if err != nil {
-		return nil, false, err
-	}
 	pair, err := readAll(h, KubeletServingCert)
 	if err != nil || pair == nil {
+		return nil, false, err
+	}
+	ca, err := os.ReadFile(h.Path(caPath))
+	if err != nil {
 		return nil, false, err
 	}
 	parsed, broken := firstCert(pair[0])
