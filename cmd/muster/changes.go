@@ -72,12 +72,12 @@ type description struct {
 func (d *description) tasks(equal []plan.TaskReport) {
 	first := equal[0]
 	title := string(first.Task.ID())
-	if len(equal) > 1 {
-		var others []string
-		for _, t := range equal[1:] {
-			others = append(others, t.Task.About())
-		}
-		title += ", and the same for " + cluster.ShortList(others)
+	about := hostsOf(equal, plan.Task.About)
+	if len(about) > 1 {
+		title += ", and the same for " + cluster.ShortList(about[1:])
+	}
+	if len(about) < len(equal) { // several hosts do it for the same one
+		title += ", on " + cluster.ShortList(hostsOf(equal, func(t plan.Task) string { return t.Host }))
 	}
 	fmt.Fprintln(d, foldWords(title, d.columns))
 	for i, e := range first.Pending {
@@ -87,6 +87,18 @@ func (d *description) tasks(equal []plan.TaskReport) {
 		fmt.Fprintln(d, foldWords("  + "+e.Text, d.columns))
 		d.differences(equal, i)
 	}
+}
+
+// hostsOf returns a host of each task, without repeats.
+func hostsOf(tasks []plan.TaskReport, host func(plan.Task) string) []string {
+	var hosts []string
+	seen := make(map[string]bool)
+	for _, t := range tasks {
+		if name := host(t.Task); !seen[name] {
+			seen[name], hosts = true, append(hosts, name)
+		}
+	}
+	return hosts
 }
 
 // differences adds those of one step of equal tasks.
@@ -104,11 +116,7 @@ func (d *description) differences(equal []plan.TaskReport, i int) {
 	for _, s := range order[:min(len(order), mostDifferences)] {
 		tasks := bySignature[s]
 		if len(tasks) < len(equal) {
-			var hosts []string
-			for _, t := range tasks {
-				hosts = append(hosts, t.Task.About())
-			}
-			fmt.Fprintf(d, "    on %s:\n", cluster.ShortList(hosts))
+			fmt.Fprintf(d, "    on %s:\n", cluster.ShortList(hostsOf(tasks, plan.Task.About)))
 		}
 		if before, shown := d.shown[s]; shown {
 			fmt.Fprintf(d, "      (as in %s)\n", before)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -51,6 +52,7 @@ type session struct {
 	saves  bool // a plan, for a later run
 	// follow is called with the progress of each run; nil if it is shown nowhere else.
 	follow func(*runProgress)
+	unlock func() // see lockLocally; may be nil
 }
 
 // open reads the inventory and the bundle; no host is contacted. locked says
@@ -110,11 +112,17 @@ func (f *clusterFlags) openRead(s streams, locked bool, version string, inv inve
 	if err != nil {
 		return nil, err
 	}
+	var unlock func()
+	if locked {
+		if unlock, err = lockLocally(inv); err != nil {
+			return nil, err
+		}
+	}
 	if b != nil {
 		b.Hold()
 	}
 	c := &cluster.Cluster{Inventory: inv, Source: source, Artifacts: b, Pool: &pool.Pool{Inventory: inv, Bundle: b, Locked: locked, SSH: options}}
-	return &session{Cluster: c, streams: s, begun: time.Now(), file: f.file, wanted: wanted}, nil
+	return &session{Cluster: c, streams: s, begun: time.Now(), file: f.file, wanted: wanted, unlock: unlock}, nil
 }
 
 // openBundle opens the bundle for an inventory. If its version of Kubernetes was replaced, all other
@@ -193,7 +201,12 @@ func sshOptions(s streams) (ssh.Options, error) {
 
 // close ends the connections; an error in doing so changes nothing for the
 // command, whose work is over.
-func (s *session) close() { _ = s.Pool.Close() }
+func (s *session) close() {
+	_ = s.Pool.Close()
+	if s.unlock != nil {
+		s.unlock()
+	}
+}
 
 // observe asks the named hosts, or all, and logs those that do not answer.
 func (s *session) observe(ctx context.Context, hosts ...string) (cluster.State, error) {
@@ -206,6 +219,9 @@ func (s *session) survey(ctx context.Context, hosts ...string) (cluster.State, e
 	have, err := s.observe(ctx, hosts...)
 	if err != nil {
 		return have, err
+	}
+	if len(have.Facts) == 0 && len(have.LeftOut) > 0 { // no plan can be made
+		return have, have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...)
 	}
 	s.warnLeftOut(have)
 	if !have.New(s.Names()) && !s.AddsEvents(have) { // a host of the cluster has had its checks

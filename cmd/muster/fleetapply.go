@@ -176,7 +176,7 @@ func (r *fleetRun) warn(plans []answer[clusterPlan]) {
 // prepare creates what the clusters share on this computer: the directory of the logs, and the key of their backups,
 // of which each of several clusters at a time would create its own.
 func (r *fleetRun) prepare(plans []answer[clusterPlan]) (err error) {
-	if r.logs, err = logDir("fleet", time.Now().UTC().Format("20060102T150405Z")); err != nil {
+	if r.logs, err = stateDir("fleet", time.Now().UTC().Format("20060102T150405Z")); err != nil {
 		return err
 	}
 	for _, p := range plans {

@@ -194,22 +194,8 @@ func newHostOutput(out io.Writer, clusterName string, g cluster.Rolling) (*hostO
 	if len(g.Command) == 0 {
 		return &hostOutput{out: out}, nil
 	}
-	dir, err := logDir("rolling", clusterName, g.Run)
+	dir, err := stateDir("rolling", clusterName, g.Run)
 	return &hostOutput{out: out, dir: dir}, err
-}
-
-// logDir creates a directory for the logs of a command.
-func logDir(names ...string) (string, error) {
-	state := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(state) {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("find the directory for logs: %w: set XDG_STATE_HOME or HOME", err)
-		}
-		state = filepath.Join(home, ".local", "state")
-	}
-	dir := filepath.Join(append([]string{state, "muster"}, names...)...)
-	return dir, os.MkdirAll(dir, 0o700)
 }
 
 // event takes the events of a run.

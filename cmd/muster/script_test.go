@@ -56,6 +56,7 @@ func TestScripts(t *testing.T) {
 			"copied":     copied,
 			"savebackup": saveBackup,
 			"node":       fakeNodeCmd,
+			"hung":       waitUntilHung,
 			"ctrl-c":     ctrlC,
 			"window":     w.window,
 			"shows":      shows,
@@ -185,9 +186,8 @@ func looked(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 }
 
-// ctrl-c HOST waits until the host hangs and interrupts the program that runs
-// in the background.
-func ctrlC(ts *testscript.TestScript, _ bool, args []string) {
+// hung HOST waits until the host hangs.
+func waitUntilHung(ts *testscript.TestScript, _ bool, args []string) {
 	n := ts.Value(fleetKey{}).(map[string]*fakeNode)[args[0]]
 	n.mu.Lock()
 	hung := n.hung
@@ -197,6 +197,12 @@ func ctrlC(ts *testscript.TestScript, _ bool, args []string) {
 	case <-time.After(time.Minute):
 		ts.Fatalf("%s was not asked for the step that hangs", args[0])
 	}
+}
+
+// ctrl-c HOST waits until the host hangs and interrupts the program that runs
+// in the background.
+func ctrlC(ts *testscript.TestScript, _ bool, args []string) {
+	waitUntilHung(ts, false, args)
 	for _, cmd := range ts.BackgroundCmds() {
 		ts.Check(cmd.Process.Signal(os.Interrupt))
 	}
