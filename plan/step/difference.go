@@ -56,7 +56,7 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	return checksum("%s", state.String()), difference
 }
 
-// exposure returns a line for people if name is the file of a private key that not only its owner can use; else "".
+// exposure returns a warning if name is the file of a private key that not only its owner can use; else "".
 func exposure(h *host.Host, name string) string {
 	if path.Ext(name) != ".key" && name != KubeletClientCert && name != KubeletServingCert {
 		return ""
@@ -65,7 +65,7 @@ func exposure(h *host.Host, name string) string {
 	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o077 == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s has the mode %04o: other users may have read this key\n", name, info.Mode().Perm())
+	return fmt.Sprintf("%s has the mode %04o:\nother users may have read this key\n", name, info.Mode().Perm())
 }
 
 // replaces returns how the program that is there differs; "" if there is none.

@@ -73,7 +73,7 @@ func TestInspect(t *testing.T) {
 
 func TestInspectNamesAnExposedKey(t *testing.T) {
 	w := steptest.New(t)
-	for mode, want := range map[fs.FileMode]string{0o600: "", 0o640: "/etc/ca.key has the mode 0640: other users may have read this key\n"} {
+	for mode, want := range map[fs.FileMode]string{0o600: "", 0o640: "/etc/ca.key has the mode 0640:\nother users may have read this key\n"} {
 		w.Write("/etc/ca.key", mode, "key")
 		if _, got := step.Inspect(t.Context(), w.Host, step.Authority{CertPath: "/etc/ca.crt", KeyPath: "/etc/ca.key"}); got != want {
 			t.Errorf("got %q, want %q", got, want)
