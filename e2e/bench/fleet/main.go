@@ -74,12 +74,8 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	if r.bundles, err = o.bundlesSent(ctx); err != nil {
 		return fmt.Errorf("install %d hosts: %w", sharingHosts, err)
 	}
-	for _, hosts := range o.hosts {
-		rows, err := o.measure(ctx, hosts)
-		if err != nil {
-			return fmt.Errorf("%d hosts: %w", hosts, err)
-		}
-		r.rows = append(r.rows, rows...)
+	if r.rows, err = o.measure(ctx); err != nil {
+		return err
 	}
 	return document.Section{Name: "fleet", By: "e2e/bench/fleet"}.Publish(out, o.out, r.render(where))
 }

@@ -56,16 +56,18 @@ func (o options) start(hosts int) (f *fakefleet.Fleet, stop func(), err error) {
 	return f, func() { _ = errors.Join(f.Close(), os.RemoveAll(dir)) }, err // the directory above is deleted at the end
 }
 
-// measure returns a row for each latency and command. muster runs o.runs times, each time on a new fleet, and a row has the
-// run with the median time. ansible runs in the middle one.
-func (o options) measure(ctx context.Context, hosts int) ([]row, error) {
-	var all [][]row
-	for i := range o.runs {
-		rows, err := o.measureOnce(ctx, hosts, hosts <= o.ansible && i == o.runs/2)
-		if err != nil {
-			return nil, err
+// measure returns a row for each size, latency and command. muster runs o.runs times, each time on a new fleet, and a row has
+// the run with the median time. The sizes take turns, as the speed of a computer may drift. ansible runs in the middle turn.
+func (o options) measure(ctx context.Context) ([]row, error) {
+	all := make([][]row, o.runs)
+	for i := range all {
+		for _, hosts := range o.hosts {
+			rows, err := o.measureOnce(ctx, hosts, hosts <= o.ansible && i == o.runs/2)
+			if err != nil {
+				return nil, fmt.Errorf("%d hosts: %w", hosts, err)
+			}
+			all[i] = append(all[i], rows...)
 		}
-		all = append(all, rows)
 	}
 	rows := slices.Clone(all[o.runs/2])
 	for i := range rows {
