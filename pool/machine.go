@@ -128,11 +128,17 @@ func nodeFor(ctx context.Context, link *ssh.Conn, programs map[string]bundle.Fil
 	return file, nil // without a name if the bundle has none at all, which upload reports
 }
 
-// nodePrograms returns the bundle's muster-node for each architecture that it has one for.
+// nodePrograms returns the bundle's muster-node for each architecture that it has one for. It looks only once: for
+// each architecture that is missing, Lookup searches for similar names.
 func (p *Pool) nodePrograms() map[string]bundle.File {
+	p.lookup.Do(func() { p.programs = nodeProgramsOf(p.Bundle) })
+	return p.programs
+}
+
+func nodeProgramsOf(b *bundle.Bundle) map[string]bundle.File {
 	programs := map[string]bundle.File{}
 	for _, arch := range bundle.Architectures() {
-		artifact, err := p.Bundle.Lookup(bundle.NameFor("muster-node", arch))
+		artifact, err := b.Lookup(bundle.NameFor("muster-node", arch))
 		if err != nil {
 			continue
 		}

@@ -46,8 +46,8 @@ func inputSum(h *host.Host, file string) (string, error) {
 	return hex.EncodeToString(sum[:]), err
 }
 
-// mustRestart makes the next step.Unit of each service restart it although its inputs are the same. A step in the task of
-// that Unit has to touch the stamp or an input, or the restart takes no slot of its lane.
+// mustRestart makes the next step.Unit of each service restart it although its inputs are the same. If it is called in the task of
+// that Unit, a step there has to touch the stamp or an input, or the restart takes no slot of its lane.
 func mustRestart(h *host.Host, units ...string) error {
 	for _, unit := range units {
 		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader(restartStamp)); err != nil {

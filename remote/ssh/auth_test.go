@@ -133,6 +133,7 @@ func TestSlowAgentIsWaitedFor(t *testing.T) {
 	f := newFixture(t, nil)
 	h, o := f.host(), f.options()
 	h.SSH.Keys, h.SSH.Agent, o.Timeout = nil, true, time.Second
+	// The delay is the fault under test: the signature must take longer than a login may.
 	o.AgentSocket = startSlowAgent(t, func() { time.Sleep(2 * o.Timeout) }, f.key)
 	logged := make(chan string, 10)
 	o.Logf = func(format string, _ ...any) { logged <- format }
