@@ -128,7 +128,7 @@ func (g gate) enter(ctx context.Context) (leave func(), err error) {
 }
 
 // Link logs in to a host, or returns the existing connection. It runs no command on the
-// host.
+// host, except to find out whether the operator has to be asked for the password of sudo.
 func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 	return p.host(name).link.get(ctx, func() (*ssh.Conn, error) {
 		target, ok := p.listed().Host(name)
@@ -139,10 +139,14 @@ func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer leave()
 		options := p.SSH
 		options.Cache = &p.dials
-		return ssh.Dial(ctx, target, options)
+		link, err := ssh.Dial(ctx, target, options)
+		leave()
+		if err == nil {
+			link.AskSudoPassword(ctx)
+		}
+		return link, err
 	})
 }
 

@@ -75,7 +75,8 @@ func (c *Conn) returned(ctx context.Context, report func(waitsFor string)) (next
 		var failed error
 		next, failed = c.pool.Host(ctx, c.name)
 		var other *ssh.HostKeyChangedError
-		if failed == nil || errors.As(failed, &other) {
+		var sudo *ssh.SudoError // a password that was refused is not sent again
+		if failed == nil || errors.As(failed, &other) || errors.As(failed, &sudo) && sudo.Refusal == ssh.WrongPassword {
 			return "", failed
 		}
 		return failed.Error(), nil

@@ -47,6 +47,12 @@ func Line(prefix, argv []string) (string, error) {
 	return before + plain + words, nil
 }
 
+// BeginsOnStderr returns words for the end of Line's prefix that write Begins to the
+// standard error too.
+func BeginsOnStderr() []string {
+	return []string{"/bin/sh", "-c", `printf %s.%s. muster begins >&2; exec "$0" "$@"`}
+}
+
 // misread reports whether login shells differ in how they read a quoted rune.
 func misread(c rune) bool { return c < ' ' || c > '~' || c == '\\' || c == '!' }
 

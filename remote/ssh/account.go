@@ -44,12 +44,36 @@ func (c *Conn) Account(ctx context.Context) (Account, error) {
 }
 
 // AllowCommand lets the owner of a public key, given as a line of authorized_keys, run one
-// command on the host as root, and do nothing else there.
+// command on the host as root, and do nothing else there. That owner has no password for
+// sudo: where sudo wants one, the command is run once without input, to check that sudoers
+// exempts it.
 func (c *Conn) AllowCommand(ctx context.Context, key string, argv ...string) error {
 	sudo, err := c.sudo(ctx)
 	if err != nil {
 		return err
 	}
+	if c.password != nil {
+		if err := c.exempt(ctx, argv); err != nil {
+			return err
+		}
+	}
 	command := strings.Join(append(slices.Clone(sudo), argv...), " ")
 	return c.authorize(ctx, fmt.Sprintf("restrict,command=%q ", command), key)
+}
+
+// exempt checks that sudo runs a command without a password.
+func (c *Conn) exempt(ctx context.Context, argv []string) error {
+	argv = append([]string{"/usr/bin/env", rootPath}, argv...)
+	cmd := remote.Cmd{Argv: slices.Concat(english, []string{"sudo", "-n", "-k", "--"}, argv)}
+	s, err := c.start(ctx, cmd, nil)
+	if err != nil {
+		return err
+	}
+	res, err := s.collect(cmd, strings.NewReader(""))
+	if err == nil || refusalOf(string(res.Stderr)) != WantsPassword {
+		return err
+	}
+	escaped := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`).Replace(strings.Join(argv, " "))
+	return fmt.Errorf("let another machine run a command on %s: it has no password for sudo; "+
+		"as root there run `visudo -f /etc/sudoers.d/muster` and add the line `%s ALL=(root) NOPASSWD: %s`", c.Address(), c.target.user, escaped)
 }

@@ -34,9 +34,11 @@ type Conn struct {
 	life context.Context
 	end  context.CancelCauseFunc
 
-	closing sync.Once
-	rootMu  sync.Mutex
-	isRoot  bool // sudo was checked and works
+	closing  sync.Once
+	rootMu   sync.Mutex
+	isRoot   bool       // sudo was checked and works
+	wanted   *SudoError // sudo was checked and wants a password
+	password *string    // which sudo has accepted; nil if it needs none
 }
 
 // ErrClosed is returned by calls on a closed connection or session.

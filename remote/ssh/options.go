@@ -24,9 +24,12 @@ type Options struct {
 	ConfigFile string
 	// Cache saves later dials time. It may be nil.
 	Cache *Cache
-	// Ask asks the operator for the passphrase of a key file, once for all
-	// connections; nil if there is no terminal.
+	// Ask asks the operator for the passphrase of a key file or the password of
+	// Sudo, once for all connections; nil if there is no terminal.
 	Ask func(ctx context.Context, question string) ([]byte, error)
+	// Sudo is the password for hosts whose sudo wants one. With nil, such hosts
+	// return a SudoError. Use the same for all connections.
+	Sudo *SudoPassword
 	// Timeout limits connecting and logging in to each machine of a chain; 15 s
 	// if zero. Waiting for the SSH agent does not count, and may take eight times as long.
 	Timeout time.Duration

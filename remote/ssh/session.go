@@ -46,6 +46,9 @@ func (c *Conn) Start(ctx context.Context, cmd remote.Cmd) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.password != nil {
+		return c.startWithPassword(ctx, cmd, *c.password, nil)
+	}
 	return c.start(ctx, cmd, sudo)
 }
 
@@ -90,6 +93,11 @@ func (c *Conn) abandon(ch channel) {
 // start starts a command, preceded by the words of sudo if there are any. The
 // session ends with the command's exit code.
 func (c *Conn) start(ctx context.Context, cmd remote.Cmd, sudo []string) (*Session, error) {
+	return c.startWatched(ctx, cmd, sudo, nil)
+}
+
+// startWatched is start for a sudo that may prompt, unless watch is nil.
+func (c *Conn) startWatched(ctx context.Context, cmd remote.Cmd, sudo []string, watch *prompts) (*Session, error) {
 	wrap := func(err error) error { return fmt.Errorf("start %s on %s: %w", cmd, c.Address(), err) }
 	line, err := remote.Line(sudo, cmd.Argv)
 	if err != nil {
@@ -108,9 +116,17 @@ func (c *Conn) start(ctx context.Context, cmd remote.Cmd, sudo []string) (*Sessi
 		context.AfterFunc(c.life, func() { s.abort(context.Cause(c.life)) }),
 	}
 	go s.feed(ch.stdin)
+	terminal := cmd.Terminal != (remote.Size{})
+	if watch != nil && terminal {
+		ch.stdout = io.TeeReader(ch.stdout, watch)
+	}
 	errDone := make(chan struct{})
 	go func() {
 		defer close(errDone)
+		if watch != nil && !terminal {
+			s.stderr.follow(watch.skip(ch.stderr))
+			return
+		}
 		s.stderr.follow(ch.stderr)
 	}()
 	go func() {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/remote"
@@ -16,8 +17,11 @@ import (
 // or of a user may lack the directories of system programs.
 const rootPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// sudo returns the words that run a command as root, none if the user is root.
-// All commands use it.
+// english precedes sudo where its messages are read.
+var english = []string{"/usr/bin/env", "LC_ALL=C", "LANGUAGE=C"}
+
+// sudo returns the words that run a command as root without a password, none if
+// the user is root. All commands call it; afterwards Conn.password does not change.
 func (c *Conn) sudo(ctx context.Context) ([]string, error) {
 	if c.target.user == "root" {
 		return nil, nil
@@ -28,16 +32,49 @@ func (c *Conn) sudo(ctx context.Context) ([]string, error) {
 	return []string{"sudo", "-n", "--", "/usr/bin/env", rootPath}, nil
 }
 
-// askSudo checks once whether sudo works without a password. After that, errors
-// of a command are its own.
+// AskSudoPassword asks the operator for the password now if sudo wants one, so that
+// the question does not use up the deadline of the first command. That command
+// returns all errors.
+func (c *Conn) AskSudoPassword(ctx context.Context) {
+	if c.target.user == "root" || c.options.Sudo == nil || c.options.Ask == nil {
+		return
+	}
+	c.rootMu.Lock()
+	defer c.rootMu.Unlock()
+	limited, cancel := context.WithTimeout(ctx, c.options.Timeout)
+	defer cancel()
+	if c.probeSudo(limited) != nil && c.wanted != nil {
+		_, _ = c.options.Sudo.get(ctx, c)
+	}
+}
+
+// askSudo checks once whether sudo works, and whether it needs the password. After
+// that, errors of a command are its own.
 func (c *Conn) askSudo(ctx context.Context) error {
 	c.rootMu.Lock()
 	defer c.rootMu.Unlock()
+	err := c.probeSudo(ctx)
+	if err != nil && c.wanted != nil && c.options.Sudo != nil {
+		err = c.tryPassword(ctx, c.wanted)
+		c.isRoot = err == nil
+	}
+	return err
+}
+
+// probeSudo checks whether sudo works without a password. The caller holds rootMu.
+func (c *Conn) probeSudo(ctx context.Context) error {
 	if c.isRoot {
 		return nil
 	}
+	if c.wanted != nil && c.options.Sudo != nil {
+		return c.wanted
+	}
+	flags := []string{"sudo", "-n"}
+	if c.options.Sudo.available(c.options) {
+		flags = append(flags, "-k") // a timestamp of another login would expire during the run
+	}
 	cmd := remote.Cmd{Argv: []string{"true"}}
-	s, err := c.start(ctx, cmd, []string{"/usr/bin/env", "LC_ALL=C", "LANGUAGE=C", "sudo", "-n", "--", "/usr/bin/env", rootPath})
+	s, err := c.start(ctx, cmd, slices.Concat(english, flags, []string{"--", "/usr/bin/env", rootPath}))
 	if err != nil {
 		return err
 	}
@@ -53,12 +90,19 @@ func (c *Conn) askSudo(ctx context.Context) error {
 			refusal = NoSudo
 		}
 		if refusal != "" || exit != nil {
-			output := cmp.Or(lastLine(shell.Stderr, shell.Printed), "no output")
-			return &SudoError{User: c.target.user, Address: c.Address(), Refusal: cmp.Or(refusal, OtherRefusal), Output: output}
+			e := c.sudoError(cmp.Or(refusal, OtherRefusal), lastLine(shell.Stderr, shell.Printed, "no output"))
+			if refusal == WantsPassword {
+				c.wanted = e
+			}
+			return e
 		}
 	}
 	c.isRoot = err == nil
 	return err
+}
+
+func (c *Conn) sudoError(refusal Refusal, output string) *SudoError {
+	return &SudoError{User: c.target.user, Address: c.Address(), Refusal: refusal, Output: output}
 }
 
 // Refusal is why sudo did not run a command as root.
@@ -75,6 +119,10 @@ const (
 	BrokenSudoers Refusal = "sudoers has an error"
 	BrokenSudo    Refusal = "sudo cannot become root here"
 	OtherRefusal  Refusal = "sudo refused"
+
+	WrongPassword    Refusal = "sudo has refused the password"
+	PasswordNotTried Refusal = "the password for sudo was not tried, so that the account is not locked"
+	SudoSilent       Refusal = "sudo has not answered"
 )
 
 // refusals are messages of sudo and sudo-rs, the most specific first: an error in
@@ -98,6 +146,8 @@ var refusals = []struct {
 	{"no new privileges", BrokenSudo},
 	{"must be owned by uid 0", BrokenSudo},
 	{"effective uid is not 0", BrokenSudo},
+	{"incorrect password attempt", WrongPassword},
+	{"incorrect authentication attempt", WrongPassword}, // sudo-rs
 	{"password is required", WantsPassword},
 	{"authentication is required", WantsPassword}, // sudo-rs
 	{"syntax error", BrokenSudoers},
@@ -115,8 +165,7 @@ func refusalOf(output string) Refusal {
 	return ""
 }
 
-// SudoError reports a user who is not root and cannot use sudo without a
-// password.
+// SudoError reports a user who is not root and cannot use sudo.
 type SudoError struct {
 	User, Address string
 	Refusal       Refusal
@@ -132,6 +181,15 @@ func (e *SudoError) remedy() string {
 	switch e.Refusal {
 	case NoSudo:
 		return "as root there install the package sudo and run " + rule
+	case WantsPassword:
+		return "enter it in a terminal, or pass it with --sudo-password-file or $MUSTER_SUDO_PASSWORD, or as root there run " + rule
+	case WrongPassword, PasswordNotTried:
+		return fmt.Sprintf("run the command again with the right one, which must be the same on all hosts "+
+			"(as root there, `faillock --user %s` shows whether the account is locked)", e.User)
+	case SudoSilent:
+		return "run `sudo -k true` there: if it asks for more than a password, as root there run " + rule
+	case NotInSudoers, NotAllowed:
+		return "as root there add the user to the group sudo or wheel, or run " + rule + " (a later rule in /etc/sudoers.d wins over it)"
 	case WantsTerminal:
 		return fmt.Sprintf("as root there run `echo 'Defaults:%s !requiretty' >> /etc/sudoers.d/muster`", e.User)
 	case AccountClosed:
