@@ -191,7 +191,7 @@ type Host struct {
 type SSH struct {
 	Host         string   // name or address to connect to, or an alias of ~/.ssh/config
 	Port         int      // 1 to 65535
-	User         string   // anyone but root needs sudo without a password
+	User         string   // anyone but root needs sudo
 	Keys         []string // private key files; "~/" is not expanded (see ExpandHome)
 	Agent        bool     // use the SSH agent; true unless the file sets it to false
 	KnownHosts   []string // known_hosts files, of which the first is written; empty: ~/.ssh/known_hosts

@@ -16,6 +16,9 @@ import (
 // terminalPath is the operator's terminal, whatever the standard streams are.
 const terminalPath = "/dev/tty"
 
+// prompting has a value while a question is on the terminal.
+var prompting = make(chan struct{}, 1)
+
 // onTerminal reports whether there is an operator to ask.
 func onTerminal() bool {
 	tty, err := os.OpenFile(terminalPath, os.O_RDWR, 0)
@@ -42,6 +45,12 @@ func askLine(ctx context.Context, question string) (string, error) {
 
 // ask leaves the terminal as it was, also when the context ends first.
 func ask(ctx context.Context, question string, read func(*os.File) ([]byte, error)) ([]byte, error) {
+	select {
+	case prompting <- struct{}{}:
+		defer func() { <-prompting }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 	tty, err := os.OpenFile(terminalPath, os.O_RDWR, 0)
 	if err != nil {
 		return nil, errors.New("there is no terminal to ask on: run the command in one")

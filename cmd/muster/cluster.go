@@ -35,6 +35,7 @@ type clusterFlags struct {
 func (f *clusterFlags) add(cmd *cobra.Command) {
 	f.addFile(cmd)
 	addBundle(cmd, &f.bundle)
+	addSudoPassword(cmd)
 }
 
 func (f *clusterFlags) addIgnore(cmd *cobra.Command) {
@@ -189,8 +190,12 @@ func sshOptions(s streams) (ssh.Options, error) {
 	if err != nil {
 		return ssh.Options{}, err
 	}
+	sudo, err := sudoPassword.get()
+	if err != nil {
+		return ssh.Options{}, err
+	}
 	o := ssh.Options{
-		Home: home, AgentSocket: os.Getenv("SSH_AUTH_SOCK"),
+		Home: home, AgentSocket: os.Getenv("SSH_AUTH_SOCK"), Sudo: sudo,
 		Logf: func(format string, args ...any) { fmt.Fprintf(s.err, format+"\n", args...) },
 	}
 	if onTerminal() {

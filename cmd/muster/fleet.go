@@ -47,12 +47,13 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	addOutput(cmd, &f.output)
 }
 
-// addChoice adds the flags that choose clusters.
+// addChoice adds the flags that choose clusters and connect to them.
 func (f *fleetFlags) addChoice(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "the same as `PATH`")
 	cmd.Flags().StringVarP(&f.selector, "select", "l", "", "only clusters with these `labels`, written as for kubectl: site=berlin,tier!=edge")
 	cmd.Flags().StringSliceVar(&f.skip, "skip", nil, "leave out these `clusters`, by their names or files")
 	cmd.Flags().IntVar(&f.parallel, "parallel", 8, "`number` of clusters at a time")
+	addSudoPassword(cmd)
 }
 
 // clusters reads the inventories of the fleet.

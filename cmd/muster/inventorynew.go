@@ -57,6 +57,7 @@ func newInventoryNewCommand(s streams) *cobra.Command {
 	cmd.Flags().StringVar(&cluster, "cluster", "demo", "name of the cluster")
 	cmd.Flags().StringVar(&key, "key", "", "private key for SSH; default: as OpenSSH decides")
 	cmd.Flags().StringVar(&bastion, "bastion", "", "[user@]host[:port] of a hop before the machines")
+	addSudoPassword(cmd)
 	return cmd
 }
 

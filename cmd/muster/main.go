@@ -13,6 +13,7 @@ import (
 
 func main() {
 	cobra.EnableCommandSorting = false // phases are listed in their order, commands as they are needed
+	sudoPassword.takeVariable()
 	ctx, stuck := interruptible(context.Background())
 	code := make(chan int, 1)
 	go func() { code <- run(ctx, os.Args[1:], streams{os.Stdin, os.Stdout, os.Stderr}) }()

@@ -22,7 +22,7 @@ func (s *session) logPending() (stop func()) {
 }
 
 // logNames logs names that are pending after some time, and then again and
-// again.
+// again, but not into a question on the terminal.
 func logNames(pending func() []string, first, again time.Duration, log func(names string)) (stop func()) {
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -32,7 +32,7 @@ func logNames(pending func() []string, first, again time.Duration, log func(name
 			case <-end:
 				return
 			case <-wait:
-				if names := pending(); len(names) > 0 {
+				if names := pending(); len(names) > 0 && len(prompting) == 0 {
 					log(cluster.ShortList(names))
 				}
 			}

@@ -150,13 +150,15 @@ func (w world) sshd(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // openssh starts OpenSSH's own server, where root and ops have a password and no
-// key, and ops is not in sudoers. It sets SSHD_PORT.
+// key, and ops is not in sudoers. ada is like ops, and her sudo wants the password. It sets SSHD_PORT.
 func (w world) openssh(ts *testscript.TestScript, _ bool, _ []string) {
 	key := sshtest.NewKey(w.t, filepath.Join(w.t.TempDir(), "unused"), "")
 	server := sshtest.StartOpenSSH(w.t, key, `
 user ops 2001 /bin/sh
-rm -r /run/root/.ssh /home/ops/.ssh
-printf 'root:top s3cret\nops:top s3cret\n' | chpasswd
+user ada 2002 /bin/sh
+echo 'ada ALL=(ALL) ALL' > /etc/sudoers.d/ada
+rm -r /run/root/.ssh /home/ops/.ssh /home/ada/.ssh
+printf 'root:top s3cret\nops:top s3cret\nada:top s3cret\n' | chpasswd
 `, "PermitRootLogin yes\n")
 	ts.Setenv("SSHD_PORT", strconv.Itoa(server.Port))
 }

@@ -47,6 +47,7 @@ func newSSHSetupCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.addFile(cmd)
+	addSudoPassword(cmd)
 	return cmd
 }
 
@@ -154,11 +155,15 @@ func (s sshSetup) install(ctx context.Context, hosts []inventory.Host) error {
 		if err != nil {
 			return err
 		}
+		entering := s
+		if sudo, err := ssh.NewSudoPassword(string(password)); err == nil && !sudoPassword.given() {
+			entering.options.Sudo = sudo // sudo wants the user's own password
+		}
 		errs := side(hosts, func(h inventory.Host) error {
 			if err := ssh.InstallKey(ctx, h, s.options, string(password), lines[h.Name]); err != nil {
 				return err
 			}
-			return installed(s.enter(ctx, h))
+			return installed(entering.enter(ctx, h))
 		})
 		clear(password)
 		var again []inventory.Host

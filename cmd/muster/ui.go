@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,9 @@ func newUICommand(s streams) *cobra.Command {
 						return nil, nil, err
 					}
 					opened.Pool.Guest = true
+					if ask := opened.Pool.SSH.Ask; ask != nil { // the prompt outlasts the page that has caused it
+						opened.Pool.SSH.Ask = func(_ context.Context, question string) ([]byte, error) { return ask(cmd.Context(), question) }
+					}
 					return opened.Cluster, opened.close, nil
 				},
 				Link: func(url string) { fmt.Fprintln(s.out, url) },

@@ -264,7 +264,7 @@ func hostSections() map[string][]Key {
 		"ssh": {
 			{"host", one(Text), "", "name or address to connect to, if it is another than the host's; only for one host"},
 			{"port", one(Number), "22", "port of the SSH server"},
-			{"user", one(Text), "root", "others need sudo without a password"},
+			{"user", one(Text), "root", "others need sudo"},
 			{"key", some(Text), "", "private key; default: ~/.ssh/config, the agent and the usual files decide"},
 			{"keys", some(Text), "", "the same"},
 			{"agent", one(Boolean), "true", "use the keys of the SSH agent"},
