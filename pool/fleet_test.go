@@ -58,6 +58,8 @@ type machine struct {
 	path      string // where its programs are; without any it takes no files
 	noCurl    bool
 	full      bool // its disk, nearly
+
+	asked func(sshtest.Call) // if not nil, it is called before each command
 }
 
 type handlerFunc func(context.Context, protocol.Request, *protocol.Writer) error
@@ -143,6 +145,9 @@ func (m *machine) put(t testing.TB, path, content string) {
 
 // exec is the machine's shell. It knows what muster asks for and nothing else.
 func (m *machine) exec(c sshtest.Call) int {
+	if m.asked != nil {
+		m.asked(c)
+	}
 	line := c.Line
 	if strings.Contains(line, " muster-sum /opt/muster/bin/muster-node ") {
 		line = "muster-sum"

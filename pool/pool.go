@@ -345,6 +345,14 @@ func (p *Pool) Pending() []string {
 	return names
 }
 
+// Installing returns those of Pending that have answered and are getting muster-node, sorted.
+func (p *Pool) Installing() []string {
+	return slices.DeleteFunc(p.Pending(), func(name string) bool {
+		found, answered := p.host(name).node.made()
+		return !answered || found.installed()
+	})
+}
+
 // End ends the muster-node of each host, and waits until its current step has ended, or
 // until ctx ends. It calls ended, if not nil, for each host that has ended, one call at
 // a time, and returns the names of the others.

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/cluster"
@@ -13,12 +14,23 @@ import (
 // this long, and again after each further time of silence.
 const pendingAfter = 10 * time.Second
 
-// logPending logs the hosts that have not let muster in yet, until stop is
-// called. These are lines: the person may be asked for a password meanwhile.
+// logPending logs the hosts that have not let muster in yet, and those that are getting
+// muster-node, until stop is called. These are lines: the person may be asked for a password meanwhile.
 func (s *session) logPending() (stop func()) {
-	return logNames(s.Pool.Pending, pendingAfter, silence, func(names string) {
-		fmt.Fprintf(s.err, "%6.1fs  waiting for %s to answer\n", time.Since(s.begun).Seconds(), names) //nolint:errcheck // progress that is not read is no fault
-	})
+	log := func(pending func() []string, format string) (stop func()) {
+		return logNames(pending, pendingAfter, silence, func(names string) {
+			fmt.Fprintf(s.err, "%6.1fs  %s\n", time.Since(s.begun).Seconds(), fmt.Sprintf(format, names)) //nolint:errcheck // progress that is not read is no fault
+		})
+	}
+	stopSilent := log(func() []string {
+		pending, installing := s.Pool.Pending(), s.Pool.Installing()
+		return slices.DeleteFunc(pending, func(name string) bool { return slices.Contains(installing, name) })
+	}, "waiting for %s to answer")
+	stopInstalling := log(s.Pool.Installing, "copying muster-node to %s")
+	return func() {
+		stopSilent()
+		stopInstalling()
+	}
 }
 
 // logNames logs names that are pending after some time, and then again and
