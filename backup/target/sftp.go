@@ -79,6 +79,9 @@ func dial(ctx context.Context, c backup.SFTP) (*ssh.Client, error) {
 		conn.Close()
 		if strings.Contains(err.Error(), "unable to authenticate") { // the error has no type
 			err = fmt.Errorf("%w: this line has to be in ~%s/.ssh/authorized_keys there: %s", err, c.User, publicLine(key))
+			if key.PublicKey().Type() == ssh.KeyAlgoED25519 {
+				err = fmt.Errorf("%w; a server in FIPS mode refuses ed25519: then delete %s, and the next run creates an ECDSA key", err, c.Key)
+			}
 		}
 		return nil, fmt.Errorf("connect to %s: %w", c.Address, err)
 	}

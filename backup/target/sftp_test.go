@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/backup/target"
+	"github.com/muster-project/muster/internal/sshkey"
 )
 
 // sftpServer serves this machine's files to the user backup with the given public key. It
@@ -107,11 +108,16 @@ func TestSFTP(t *testing.T) {
 
 	_, otherHost := sftpServer(t, authorized)
 	newKey := filepath.Join(t.TempDir(), "ssh.key")
+	oldKey := filepath.Join(t.TempDir(), "ssh.key")
+	if _, err := sshkey.Create(oldKey, "of an earlier release"); err != nil {
+		t.Fatal(err)
+	}
 	for want, change := range map[string]func(*backup.SFTP){
-		"the host has the key " + strings.TrimSpace(hostKey): func(c *backup.SFTP) { c.HostKeys = []string{otherHost} },
-		"in ~backup/.ssh/authorized_keys there: ssh-ed25519": func(c *backup.SFTP) { c.Key = newKey },
-		"read directory /nonexistent":                        func(c *backup.SFTP) { c.Directory = "/nonexistent" },
-		"connect":                                            func(c *backup.SFTP) { c.Address = "127.0.0.1:1" },
+		"the host has the key " + strings.TrimSpace(hostKey):         func(c *backup.SFTP) { c.HostKeys = []string{otherHost} },
+		"in ~backup/.ssh/authorized_keys there: ecdsa-sha2-nistp256": func(c *backup.SFTP) { c.Key = newKey },
+		"FIPS mode refuses ed25519: then delete " + oldKey:           func(c *backup.SFTP) { c.Key = oldKey },
+		"read directory /nonexistent":                                func(c *backup.SFTP) { c.Directory = "/nonexistent" },
+		"connect":                                                    func(c *backup.SFTP) { c.Address = "127.0.0.1:1" },
 	} {
 		changed := *c.SFTP
 		change(&changed)

@@ -45,7 +45,7 @@ func loadKey(path string) (ssh.Signer, error) {
 		if err := remove(os.Remove(path + ".pub")); err != nil { // of a private key that is lost
 			return nil, fmt.Errorf("SSH key of the backups: %w", err)
 		}
-		if _, err := sshkey.Create(path, comment); err != nil {
+		if _, err := sshkey.CreateECDSA(path, comment); err != nil {
 			return nil, err
 		}
 		data, err = os.ReadFile(path)

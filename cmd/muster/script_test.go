@@ -151,7 +151,17 @@ func (w world) sshd(ts *testscript.TestScript, _ bool, args []string) {
 
 // openssh starts OpenSSH's own server, where root and ops have a password and no
 // key, and ops is not in sudoers. ada is like ops, and her sudo wants the password. It sets SSHD_PORT.
-func (w world) openssh(ts *testscript.TestScript, _ bool, _ []string) {
+// With the argument fips it has only algorithms that FIPS mode allows.
+func (w world) openssh(ts *testscript.TestScript, _ bool, args []string) {
+	config := "PermitRootLogin yes\n"
+	if len(args) > 0 {
+		config += `HostKey /run/ecdsa
+HostKeyAlgorithms ecdsa-sha2-nistp256
+PubkeyAcceptedAlgorithms ecdsa-sha2-nistp256,rsa-sha2-256,rsa-sha2-512
+KexAlgorithms ecdh-sha2-nistp256,diffie-hellman-group16-sha512
+Ciphers aes256-gcm@openssh.com,aes256-ctr
+`
+	}
 	key := sshtest.NewKey(w.t, filepath.Join(w.t.TempDir(), "unused"), "")
 	server := sshtest.StartOpenSSH(w.t, key, `
 user ops 2001 /bin/sh
@@ -159,7 +169,8 @@ user ada 2002 /bin/sh
 echo 'ada ALL=(ALL) ALL' > /etc/sudoers.d/ada
 rm -r /run/root/.ssh /home/ops/.ssh /home/ada/.ssh
 printf 'root:top s3cret\nops:top s3cret\nada:top s3cret\n' | chpasswd
-`, "PermitRootLogin yes\n")
+ssh-keygen -q -t ecdsa -N '' -f /run/ecdsa
+`, config)
 	ts.Setenv("SSHD_PORT", strconv.Itoa(server.Port))
 }
 

@@ -159,12 +159,7 @@ func (s sshSetup) install(ctx context.Context, hosts []inventory.Host) error {
 		if sudo, err := ssh.NewSudoPassword(string(password)); err == nil && !sudoPassword.given() {
 			entering.options.Sudo = sudo // sudo wants the user's own password
 		}
-		errs := side(hosts, func(h inventory.Host) error {
-			if err := ssh.InstallKey(ctx, h, s.options, string(password), lines[h.Name]); err != nil {
-				return err
-			}
-			return installed(entering.enter(ctx, h))
-		})
+		errs := side(hosts, func(h inventory.Host) error { return entering.installKey(ctx, h, string(password), lines[h.Name]) })
 		clear(password)
 		var again []inventory.Host
 		for i, err := range errs {
@@ -182,6 +177,34 @@ func (s sshSetup) install(ctx context.Context, hosts []inventory.Host) error {
 		hosts = again
 	}
 	return errors.Join(done...)
+}
+
+// choosingKey is held while a key may be created: hosts share its file.
+var choosingKey sync.Mutex
+
+// installKey installs a key and tries it. If the host refuses an ed25519 key, as in FIPS
+// mode, it gets one of another type.
+func (s sshSetup) installKey(ctx context.Context, h inventory.Host, password, line string) error {
+	if err := ssh.InstallKey(ctx, h, s.options, password, line); err != nil {
+		return err
+	}
+	refused := s.enter(ctx, h)
+	if kind, _, _ := strings.Cut(line, " "); !is[*ssh.AuthError](refused) || !strings.Contains(kind, "ed25519") {
+		return installed(refused)
+	}
+	choosingKey.Lock()
+	line, made, err := ssh.PublicKeyForFIPS(ctx, h, s.options)
+	if made != "" && err == nil {
+		fmt.Fprintf(s.out, "made the key %s, as %s refuses ed25519\n", made, h.Name)
+	}
+	choosingKey.Unlock()
+	if err != nil {
+		return fmt.Errorf("%s; otherwise %w", err.Error(), installed(refused))
+	}
+	if err := ssh.InstallKey(ctx, h, s.options, password, line); err != nil {
+		return err
+	}
+	return installed(s.enter(ctx, h))
 }
 
 // installed explains what keeps muster out of a host after the key was

@@ -4,7 +4,10 @@
 package sshkey
 
 import (
+	"crypto"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/pem"
 	"errors"
@@ -26,6 +29,19 @@ func New(comment string) (private []byte, public string, err error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("create an SSH key: %w", err)
 	}
+	return marshal(key, comment)
+}
+
+// newECDSA is New for a key on the curve P-256.
+func newECDSA(comment string) (private []byte, public string, err error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, "", fmt.Errorf("create an SSH key: %w", err)
+	}
+	return marshal(key, comment)
+}
+
+func marshal(key crypto.Signer, comment string) (private []byte, public string, err error) {
 	block, err := ssh.MarshalPrivateKey(key, comment)
 	if err != nil {
 		return nil, "", fmt.Errorf("create an SSH key: %w", err)
@@ -41,6 +57,15 @@ func New(comment string) (private []byte, public string, err error) {
 // It returns the public key with the comment, as a line of authorized_keys. If one of the
 // files exists, nothing is written, and the error is fs.ErrExist.
 func Create(path, comment string) (line string, err error) {
+	return create(path, comment, New)
+}
+
+// CreateECDSA is Create for an ECDSA key. Hosts in FIPS mode refuse ed25519.
+func CreateECDSA(path, comment string) (line string, err error) {
+	return create(path, comment, newECDSA)
+}
+
+func create(path, comment string, generate func(comment string) ([]byte, string, error)) (line string, err error) {
 	for _, name := range []string{path, path + ".pub"} {
 		if _, err := os.Lstat(name); err == nil {
 			return "", fmt.Errorf("create an SSH key: %w", &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist})
@@ -48,7 +73,7 @@ func Create(path, comment string) (line string, err error) {
 			return "", fmt.Errorf("create an SSH key: %w", err)
 		}
 	}
-	private, public, err := New(comment)
+	private, public, err := generate(comment)
 	if err != nil {
 		return "", err
 	}

@@ -292,6 +292,11 @@ func (l *login) error(h hop, err error) *AuthError {
 	return out
 }
 
+// onlyEd25519 reports whether there are keys, and all are ed25519.
+func (l *login) onlyEd25519() bool {
+	return len(l.signers) > 0 && !slices.ContainsFunc(l.signers, func(s xssh.Signer) bool { return !isEd25519(s.(*witness).AlgorithmSigner.PublicKey()) })
+}
+
 // wants returns the key file with a passphrase that the machine would accept, or
 // "".
 func (l *login) wants() string {

@@ -163,7 +163,9 @@ func (c *Conn) login(ctx, limited context.Context, limit *loginTimer) (t *transp
 	case entry.wants() != "":
 		return nil, entry.wants(), err
 	case entry.refused() && !errors.Is(err, io.EOF):
-		return nil, "", entry.error(h, err)
+		refused := entry.error(h, err)
+		refused.fips = check.key != nil && !isEd25519(check.key) && entry.onlyEd25519()
+		return nil, "", refused
 	case l.throttled():
 		return nil, "", fail(Busy, errors.New(l.greeting()))
 	case proxy != nil && l.greeting() == "":

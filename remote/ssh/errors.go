@@ -71,6 +71,7 @@ type AuthError struct {
 	Password      bool     // a password was tried
 	Bastion       bool     // the machine is a bastion before the host
 	Err           error
+	fips          bool // all keys were ed25519, and the machine's own is not
 }
 
 func (e *AuthError) Error() string {
@@ -84,6 +85,9 @@ func (e *AuthError) Error() string {
 	}
 	if len(e.Allowed) > 0 {
 		fmt.Fprintf(&b, "the machine takes %s; ", strings.Join(e.Allowed, ", "))
+	}
+	if e.fips && !e.Password {
+		b.WriteString(fipsRemedy + "; ")
 	}
 	switch {
 	case e.Password && e.User == "root":

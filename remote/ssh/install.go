@@ -79,6 +79,22 @@ func (c *Conn) authorize(ctx context.Context, options, line string) error {
 // authorized_keys. If there is none, it creates one without a passphrase, and
 // returns the file's name in made.
 func PublicKey(ctx context.Context, host inventory.Host, o Options) (line, made string, err error) {
+	return publicKey(ctx, host, o, false)
+}
+
+// PublicKeyForFIPS is PublicKey for a host that refuses ed25519, as in FIPS mode. The key
+// that it creates is ECDSA.
+func PublicKeyForFIPS(ctx context.Context, host inventory.Host, o Options) (line, made string, err error) {
+	return publicKey(ctx, host, o, true)
+}
+
+// isEd25519 reports whether a key is ed25519, also in a certificate or a security key.
+func isEd25519(key xssh.PublicKey) bool { return strings.Contains(key.Type(), "ed25519") }
+
+// fipsRemedy is for a host that may be in FIPS mode.
+const fipsRemedy = "a host in FIPS mode refuses ed25519 keys: create another with `ssh-keygen -t ecdsa`"
+
+func publicKey(ctx context.Context, host inventory.Host, o Options, fips bool) (line, made string, err error) {
 	o = o.withDefaults()
 	hops, err := route(ctx, host, o)
 	if err != nil {
@@ -88,15 +104,22 @@ func PublicKey(ctx context.Context, host inventory.Host, o Options) (line, made 
 	l, agentConn := prepare(ctx, h, o, func(agent io.ReadWriter) io.ReadWriter { return agent })
 	defer agentConn.Close()
 	for _, s := range l.signers {
-		if _, certified := s.PublicKey().(*xssh.Certificate); !certified {
+		if _, certified := s.PublicKey().(*xssh.Certificate); !certified && (!fips || !isEd25519(s.PublicKey())) {
 			return publicLine(s.PublicKey()), "", nil
 		}
 	}
+	create := sshkey.Create
+	if fips {
+		create = sshkey.CreateECDSA
+	}
 	for _, path := range h.keys {
-		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			line, err := sshkey.Create(path, comment())
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && (!fips || !strings.HasSuffix(path, "ed25519")) {
+			line, err := create(path, comment())
 			return line, path, err
 		}
+	}
+	if fips {
+		return "", "", errors.New(fipsRemedy + ", name it as ssh.key, and run `muster ssh-setup` again")
 	}
 	return "", "", l.error(h, errors.New("no key can be used"))
 }
