@@ -131,16 +131,17 @@ func newInventoryImportCommand(s streams) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
-		Short: "Write a file from those of other installers, or from Terraform",
-		Long: "Reads " + importer.Formats + ". A directory stands for an inventory of kubespray, with its group_vars and host_vars. Several files are joined.\n\n" +
+		Short: "Write a file from those of other installers, Terraform or Vagrant",
+		Long: "Reads " + importer.Formats + ". A directory stands for an inventory of kubespray, with its group_vars and host_vars. Several files are joined; - is the standard input.\n\n" +
 			"What the inventory cannot have is listed, here and in comments at the end of the file.",
-		Example: "  muster inventory import kubespray/inventory/berlin\n  kubectl get nodes -o yaml > nodes.yaml\n  muster inventory import kubeadm.yaml nodes.yaml",
-		Args:    cobra.MinimumNArgs(1),
+		Example: "  muster inventory import kubespray/inventory/berlin\n  kubectl get nodes -o yaml > nodes.yaml\n  muster inventory import kubeadm.yaml nodes.yaml\n" +
+			"  vagrant ssh-config | muster inventory import -",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, paths []string) error {
 			if err := isFree(file); err != nil {
 				return err
 			}
-			d, err := importer.Read(paths...)
+			d, err := importer.ReadWithInput(s.in, paths...)
 			if err != nil {
 				return err
 			}

@@ -45,6 +45,8 @@ type SSH struct {
 	User    string `yaml:"user,omitempty"`
 	Key     string `yaml:"key,omitempty"`
 	Bastion string `yaml:"bastion,omitempty"` // user@host:port
+
+	KnownHosts string `yaml:"knownHosts,omitempty"`
 }
 
 // Addresses are one address of each IP family.

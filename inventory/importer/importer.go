@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package importer reads the files of other installers, and of Terraform, as drafts of an inventory. What an inventory
+// Package importer reads the files of other installers, of Terraform and of Vagrant, as drafts of an inventory. What an inventory
 // cannot have is listed in the draft by its name.
 package importer
 
@@ -17,6 +17,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/muster-project/muster/inventory"
@@ -26,7 +28,7 @@ import (
 
 // Formats describes the files that Read accepts.
 const Formats = "an inventory of kubespray, a file of k0sctl, a configuration of kubeadm or its ConfigMap, " +
-	"the output of `kubectl get nodes -o yaml`, or that of `terraform output -json`"
+	"the output of `kubectl get nodes -o yaml`, that of `terraform output -json`, or that of `vagrant ssh-config`"
 
 // maxSize bounds a file.
 const maxSize = 16 << 20
@@ -38,10 +40,19 @@ type reading struct {
 }
 
 // Read returns the draft of an inventory with all that the files have. A directory stands for an inventory of kubespray.
-func Read(paths ...string) (*draft.Draft, error) {
+func Read(paths ...string) (*draft.Draft, error) { return ReadWithInput(nil, paths...) }
+
+// ReadWithInput is Read in which the path "-" stands for in, unless that is nil.
+func ReadWithInput(in io.Reader, paths ...string) (*draft.Draft, error) {
 	r := &reading{Draft: new(draft.Draft)}
 	for _, path := range paths {
-		if err := r.file(path); err != nil {
+		var err error
+		if path == "-" && in != nil {
+			path, err = "the standard input", r.stream(in, "")
+		} else {
+			err = r.file(path)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("import %s: %w", path, err)
 		}
 	}
@@ -60,7 +71,11 @@ func (r *reading) file(path string) error {
 		return err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxSize+1))
+	return r.stream(f, path)
+}
+
+func (r *reading) stream(in io.Reader, path string) error {
+	text, err := io.ReadAll(io.LimitReader(in, maxSize+1))
 	if err != nil {
 		return err
 	}
@@ -87,6 +102,12 @@ func (r *reading) content(data []byte, path string) error {
 			}
 		}
 		return nil
+	}
+	// PowerShell writes UTF-16.
+	if plain, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(data)); err == nil {
+		if at := vagrantStart.FindStringIndex(plain); at != nil {
+			return r.vagrant(plain, at[0])
+		}
 	}
 	if a, ok := parseAnsible(data, docs); ok {
 		r.kubespray(a, path)

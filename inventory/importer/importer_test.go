@@ -59,7 +59,9 @@ func TestOtherFormats(t *testing.T) {
 		"a: [":                                  "(as YAML: ",
 		"apiVersion: apps/v1\nkind: Deployment": "this is Deployment apps/v1",
 		"apiVersion: v1\nkind: ConfigMap\ndata: {a: b}": "kubeadm-config",
-		`["10.0.0.1"]`: "terraform output -json",
+		`["10.0.0.1"]`:                              "terraform output -json",
+		"Host a\n HostName h\n Port x":              "line 3: Port x: write a number",
+		"\ufeffHost a\r\n HostName h\r\nHost a\r\n": "line 3: Host a does not name one more machine",
 	} {
 		path := filepath.Join(t.TempDir(), "f")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
