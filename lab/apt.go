@@ -70,6 +70,15 @@ type mirrors struct {
 	lines []string
 }
 
+// of returns the sources of a release of Debian in the same archive; of m's own for "".
+func (m mirrors) of(suite string) mirrors {
+	if suite == "" || suite == m.suite {
+		return m
+	}
+	archive := strings.Fields(m.lines[0])[1]
+	return mirrors{suite, []string{"deb " + archive + " " + suite + " main"}}
+}
+
 // indexFormat asks apt for what mirrors needs, one line per index.
 const indexFormat = "$(CREATED_BY)|$(ORIGIN)|$(COMPONENT)|$(CODENAME)|$(REPO_URI)|$(RELEASE)"
 

@@ -90,8 +90,8 @@ func (l *Lab) reap(ctx context.Context, ns netns.NsHandle, m machineRecord) erro
 func (l *Lab) launch(m machineRecord) launch {
 	gateway := netip.MustParseAddr(gatewayAddress)
 	return launch{
-		Name: m.Name, Dir: l.dir.machine(m.Name), Kernel: l.dir.path(kernelFile), Base: l.dir.path(baseFile), Console: l.dir.machine(m.Name, consoleFile),
-		MemoryMiB: m.MemoryMiB, Tap: tapOf(m.Address), MAC: macOf(m.Address), Gateway: gateway,
+		Name: m.Name, Dir: l.dir.machine(m.Name), Kernel: l.dir.path(kernelFile), Base: l.dir.path(m.system().image()), Console: l.dir.machine(m.Name, consoleFile),
+		System: m.system(), MemoryMiB: m.MemoryMiB, Tap: tapOf(m.Address), MAC: macOf(m.Address), Gateway: gateway,
 		Address:  netip.PrefixFrom(m.Address, netip.MustParsePrefix(networkPrefix).Bits()),
 		Address6: netip.PrefixFrom(address6Of(m.Address), netip.MustParsePrefix(networkPrefix6).Bits()),
 		Gateway6: address6Of(gateway),

@@ -30,6 +30,7 @@ type launch struct {
 	Kernel    string // path
 	Base      string // path of the root image that the disk is based on, read only
 	Console   string // file that the machine's console is appended to
+	System    system
 	MemoryMiB int
 	Tap       string // device on the lab's bridge
 	MAC       string

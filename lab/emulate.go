@@ -137,7 +137,7 @@ func emulated(ctx context.Context, t *teller) (kernel, root string, err error) {
 	if kernel, err = c.get(ctx, p, t.about("kernel")); err != nil {
 		return "", "", err
 	}
-	root, err = c.get(ctx, rootProduct(m, t.about("root")), t.about("root"))
+	root, err = rootImage(ctx, c, rootBuild{system: system{name: DefaultSystem}, mirrors: m, say: t.about("root")})
 	return kernel, root, err
 }
 

@@ -68,7 +68,7 @@ func TestDebootstrapCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden.Equal(t, "debootstrap.golden", []byte(strings.Join(debootstrap(m, "/tree"), "\n")+"\n"))
+	golden.Equal(t, "debootstrap.golden", []byte(strings.Join(debootstrap(m, "/tree", "minbase", rootPackages()), "\n")+"\n"))
 }
 
 func TestUMLCommandLine(t *testing.T) {
@@ -103,7 +103,7 @@ func TestKernelConfigHasWhatKubernetesNeeds(t *testing.T) {
 		"OVERLAY_FS": "containerd", "SECCOMP_FILTER": "runc", "CGROUP_BPF": "device cgroup of v2", "MEMCG": "limits", "CGROUP_PIDS": "limits",
 		"CFS_BANDWIDTH": "CPU limits", "BLK_CGROUP": "io limits", "NET_SCH_NETEM": "fault tests", "POSIX_MQUEUE": "pod sandboxes",
 	} {
-		if !has["CONFIG_"+need+"=y"] {
+		if !has["CONFIG_"+need+"=y"] && !has["CONFIG_"+need+"=m"] {
 			t.Errorf("CONFIG_%s is not set: %s", need, without)
 		}
 	}
@@ -130,6 +130,7 @@ func TestTakeKernel(t *testing.T) {
 	}
 	writeAll(t, tree, map[string]string{
 		"linux": "ELF", "include/config/kernel.release": "6.12.1\n", "modules.builtin": "kernel/a.ko\n", "modules.builtin.modinfo": "",
+		"modules.order": "net/b.o\n", "net/b.ko": "ELF of b",
 	})
 	if err := takeKernel(tree, dir); err != nil {
 		t.Fatal(err)
@@ -137,6 +138,9 @@ func TestTakeKernel(t *testing.T) {
 	modules := must[[]byte](t)(os.ReadFile(filepath.Join(dir, modulesFile)))
 	if !strings.Contains(string(modules), "lib/modules/6.12.1/modules.builtin") {
 		t.Error("the list is not where modprobe looks")
+	}
+	if !strings.Contains(string(modules), "lib/modules/6.12.1/net/b.ko") || !strings.Contains(string(modules), "ELF of b") {
+		t.Error("a module is missing")
 	}
 	if data, err := os.ReadFile(filepath.Join(dir, kernelFile)); err != nil || string(data) != "ELF" {
 		t.Errorf("kernel: %q, %v", data, err)

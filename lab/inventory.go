@@ -40,14 +40,19 @@ type (
 		KnownHosts string `yaml:"knownHosts"`
 	}
 	inventoryHost struct {
-		Name    string       `yaml:"name"`
-		Address yaml.Node    `yaml:"address"`
-		Roles   []string     `yaml:"roles,flow"`
-		SSH     inventoryHop `yaml:"ssh,flow"`
+		Name    string            `yaml:"name"`
+		Address yaml.Node         `yaml:"address"`
+		Roles   []string          `yaml:"roles,flow"`
+		SSH     inventoryHop      `yaml:"ssh,flow"`
+		Kubelet *inventoryKubelet `yaml:"kubelet,flow,omitempty"`
+	}
+	inventoryKubelet struct {
+		FailSwapOn bool `yaml:"failSwapOn"`
 	}
 	inventoryHop struct {
 		Host string `yaml:"host"`
 		Port int    `yaml:"port"`
+		User string `yaml:"user,omitempty"`
 	}
 )
 
@@ -93,8 +98,15 @@ func writeSpares(out *bytes.Buffer, r record) {
 			if all := r.addresses(m); len(all) > 1 {
 				address = fmt.Sprintf("[%s, '%s']", all[0], all[1])
 			}
-			fmt.Fprintf(out, "#  - {name: %s, address: %s, roles: [%s], ssh: {host: 127.0.0.1, port: %d}} # spare\n",
-				m.Name, address, strings.Join(m.Roles, ", "), m.SSHPort)
+			var user, kubelet string
+			if !m.system().isDefault() {
+				user = ", user: " + loginUser
+			}
+			if m.system().swap {
+				kubelet = ", kubelet: {failSwapOn: false}"
+			}
+			fmt.Fprintf(out, "#  - {name: %s, address: %s, roles: [%s], ssh: {host: 127.0.0.1, port: %d%s}%s} # spare\n",
+				m.Name, address, strings.Join(m.Roles, ", "), m.SSHPort, user, kubelet)
 		}
 	}
 }
@@ -124,8 +136,15 @@ func inventoryEntry(m machineRecord, addresses []netip.Addr) inventoryHost {
 	if len(addresses) == 1 {
 		node = *node.Content[0]
 	}
-	return inventoryHost{
+	h := inventoryHost{
 		Name: m.Name, Address: node, Roles: m.Roles,
 		SSH: inventoryHop{Host: "127.0.0.1", Port: m.SSHPort},
 	}
+	if !m.system().isDefault() {
+		h.SSH.User = loginUser
+	}
+	if m.system().swap {
+		h.Kubelet = &inventoryKubelet{FailSwapOn: false}
+	}
+	return h
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -15,20 +16,20 @@ import (
 )
 
 // kernelConfig is what the machines' kernel has beyond the smallest possible
-// one. Everything is built in: a machine has no modules to load.
+// one. IPVS, nftables, bridge netfilter and VXLAN are modules, as in distributions.
 //
 //go:embed uml-6.12.config
 var kernelConfig string
 
 const (
 	kernelFile = "linux"
-	// modulesFile is a tar of /lib/modules that lists what is built in, so that
-	// modprobe of it succeeds as it does on a distribution's kernel.
+	// modulesFile is a tar of /lib/modules: the modules, and the list of what is built in,
+	// so that modprobe of that succeeds as it does on a distribution's kernel.
 	modulesFile = "modules.tar"
 	// kernelNeed: the unpacked source and its objects took 2.0 GiB on 2026-11-20.
 	kernelNeed = 2500 << 20
 	// kernelRecipe changes when buildKernel does something else.
-	kernelRecipe = "2"
+	kernelRecipe = "3"
 )
 
 // sourceChange replaces a text that is in a file of the kernel's source once.
@@ -112,7 +113,7 @@ func kernelProduct(version string, say func(string)) product {
 	}
 }
 
-// buildKernel leaves only the kernel and its list of modules in dir.
+// buildKernel leaves only the kernel and its modules in dir.
 func buildKernel(ctx context.Context, dir string, say func(string)) error {
 	fragment := filepath.Join(dir, "fragment.config")
 	if err := os.WriteFile(fragment, []byte(kernelConfig), 0o644); err != nil {
@@ -147,7 +148,7 @@ func compileKernel(ctx context.Context, tree, fragment string, say func(string))
 		{"make the smallest configuration", []string{"make", "ARCH=um", "allnoconfig"}},
 		{"add the lab's configuration", []string{"scripts/kconfig/merge_config.sh", "-m", ".config", fragment}},
 		{"complete the configuration", []string{"make", "ARCH=um", "olddefconfig"}},
-		{"compile", []string{"make", "ARCH=um", jobs, kernelFile}},
+		{"compile", []string{"make", "ARCH=um", jobs, kernelFile, "modules"}},
 	} {
 		if err := runTold(ctx, say, tree, step.what, step.argv...); err != nil {
 			return err
@@ -173,14 +174,21 @@ func takeKernel(tree, dir string) error {
 	if err != nil {
 		return err
 	}
-	list := "lib/modules/" + strings.TrimSpace(string(release)) + "/"
-	files := []file{{list + "modules.order", 0o644, ""}}
-	for _, name := range []string{"modules.builtin", "modules.builtin.modinfo"} {
+	order, err := os.ReadFile(filepath.Join(tree, "modules.order"))
+	if err != nil {
+		return err
+	}
+	names := []string{"modules.order", "modules.builtin", "modules.builtin.modinfo"}
+	for object := range strings.FieldsSeq(string(order)) {
+		names = append(names, strings.TrimSuffix(object, ".o")+".ko")
+	}
+	var files []file
+	for _, name := range names {
 		data, err := os.ReadFile(filepath.Join(tree, name))
 		if err != nil {
 			return err
 		}
-		files = append(files, file{list + name, 0o644, string(data)})
+		files = append(files, file{path.Join("lib/modules", strings.TrimSpace(string(release)), name), 0o644, string(data)})
 	}
 	modules, err := archive(files)
 	if err != nil {

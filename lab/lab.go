@@ -31,6 +31,7 @@ type Status struct {
 	SSHPort   int        `json:"sshPort"` // on 127.0.0.1
 	MemoryMiB int        `json:"memoryMiB"`
 	Spare     bool       `json:"spare"` // not in the inventory
+	System    string     `json:"system"`
 	State     State      `json:"state"`
 	PID       int        `json:"pid,omitempty"` // of a machine that is not stopped
 }
@@ -95,7 +96,7 @@ func (l *Lab) Machines() ([]Status, error) {
 			return nil, fmt.Errorf("lab %s: %s: %w", l.record.Name, m.Name, err)
 		}
 		s := Status{Name: m.Name, Roles: m.Roles, Address: m.Address, SSHPort: m.SSHPort,
-			MemoryMiB: m.MemoryMiB, Spare: m.Spare, State: state}
+			MemoryMiB: m.MemoryMiB, Spare: m.Spare, System: m.system().name, State: state}
 		if state != Stopped {
 			s.PID = p.PID
 		}

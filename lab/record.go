@@ -20,7 +20,7 @@ const apiServerPort = 6443
 func merge(ctx context.Context, before record, spec Spec) (record, error) {
 	after := record{
 		Name: spec.Name, Kubernetes: cmp.Or(spec.Kubernetes, before.Kubernetes, kubernetes.Newest().Version),
-		Bare: spec.Bare, DualStack: spec.DualStack, Driver: "uml", APIPort: before.APIPort,
+		Bare: spec.Bare, DualStack: spec.DualStack, SourceCheck: spec.SourceCheck, Driver: "uml", APIPort: before.APIPort,
 	}
 	cores, err := newCores(spec.Name)
 	if err != nil {
@@ -55,11 +55,15 @@ func machineFor(before record, w Machine) (machineRecord, error) {
 	if err != nil {
 		return machineRecord{}, err
 	}
-	m := machineRecord{Name: w.Name, Address: address}
+	m := machineRecord{Name: w.Name, Address: address, System: w.System}
 	for _, b := range before.Machines {
 		if b.Name == w.Name {
 			m = b
 		}
+	}
+	if has, want := m.system().name, cmp.Or(w.System, DefaultSystem); has != want {
+		return machineRecord{}, fmt.Errorf("machine %s has the system %s, not %s: ask for that with --system, or remove the lab first with \"muster lab down --name %s\"",
+			m.Name, has, want, before.Name)
 	}
 	m.Roles, m.MemoryMiB = w.Roles, w.MemoryMiB
 	return m, nil

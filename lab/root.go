@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -22,10 +23,13 @@ var guestInitScript string
 const (
 	baseFile = "base.img"
 	// rootSize of the machines' disk. The image is sparse.
-	rootSize = "16G"
-	// rootNeed: tree and image took 0.5 GiB on 2026-11-20.
-	rootNeed = 1 << 30
-	// rootRecipe changes when buildRoot does something else.
+	rootSize  = "16G"
+	rootBytes = 16 << 30
+	// rootTree is the directory beside the image in which its packages are installed.
+	rootTree = "tree"
+	// rootNeed: tree and image of the largest system take 1.5 GiB.
+	rootNeed = 2 << 30
+	// rootRecipe changes when rootBuild.build does something else.
 	rootRecipe = "1"
 )
 
@@ -68,47 +72,98 @@ func rootFiles() []file {
 	}
 }
 
-func rootProduct(m mirrors, say func(string)) product {
-	inputs := []string{rootRecipe, m.suite, rootSize, strings.Join(rootPackages(), " "), strings.Join(rootMasks(), " ")}
+// rootBuild is the input of a root image.
+type rootBuild struct {
+	system
+	mirrors mirrors                // of this computer
+	kernel  func() (string, error) // returns the cache directory of the lab's kernel
+	say     func(string)
+}
+
+// kind is the name of the system's images in the cache.
+func (s system) kind() string {
+	if s.isDefault() {
+		return "root"
+	}
+	return "root." + s.name
+}
+
+// rootImage returns the cache directory of a root image, and builds it if necessary.
+func rootImage(ctx context.Context, c cache, b rootBuild) (string, error) {
+	script, err := b.script()
+	if err != nil {
+		return "", err
+	}
+	inputs := slices.Concat([]string{rootRecipe, b.mirrors.of(b.suite).suite, rootSize, script}, b.allPackages(), b.newer, rootMasks())
 	for _, f := range rootFiles() {
 		inputs = append(inputs, f.path, f.data)
 	}
-	return product{
-		kind: "root",
-		key:  keyOf(inputs...),
-		need: rootNeed,
-		make: func(ctx context.Context, dir string) error { return buildRoot(ctx, dir, m, say) },
+	if b.xfs {
+		inputs = append(inputs, xfsScript)
 	}
+	build := func(ctx context.Context, dir string) error { return b.build(ctx, dir, script) }
+	return c.get(ctx, product{kind: b.kind(), key: keyOf(inputs...), need: rootNeed, make: build}, b.say)
 }
 
-// buildRoot leaves only the image in dir.
-func buildRoot(ctx context.Context, dir string, m mirrors, say func(string)) error {
-	tree, image := filepath.Join(dir, "tree"), filepath.Join(dir, baseFile)
-	if err := runTold(ctx, say, dir, "install "+m.suite, debootstrap(m, tree)...); err != nil {
+// build leaves only the image in dir.
+func (b rootBuild) build(ctx context.Context, dir, script string) error {
+	tree := filepath.Join(dir, rootTree)
+	if err := b.install(ctx, dir, script); err != nil {
 		return err
 	}
 	if err := adapt(tree); err != nil {
 		return fmt.Errorf("set up the image: %w", err)
 	}
-	if err := runTold(ctx, say, dir, "write the image", "mkfs.ext4", "-q", "-F", "-L", "root", "-m", "0",
-		"-i", "65536", "-E", "lazy_itable_init=1", "-d", tree, image, rootSize); err != nil {
+	if err := b.writeImage(ctx, dir); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(tree), os.Chmod(image, 0o444))
+	return errors.Join(os.RemoveAll(tree), os.Chmod(filepath.Join(dir, baseFile), 0o444))
 }
 
-// debootstrap is the command line that fills the tree. Mirrors of archived
+// install fills the tree, and runs the system's script in it.
+func (b rootBuild) install(ctx context.Context, dir, script string) error {
+	var hooks []string
+	if len(b.newer) > 0 {
+		argv := debootstrap(b.mirrors.of("bookworm"), "newer", "extract", b.newer)
+		if err := runTold(ctx, b.say, dir, "unpack "+strings.Join(b.newer, ", "), argv...); err != nil {
+			return err
+		}
+		hooks = append(hooks, `--customize-hook=mv newer "$1/usr/lib/newer"`)
+	}
+	if script != "" {
+		if err := os.WriteFile(filepath.Join(dir, "setup.sh"), []byte(script), 0o644); err != nil {
+			return err
+		}
+		hooks = append(hooks, `--customize-hook=chroot "$1" sh -c "$(cat setup.sh)" && rm setup.sh`)
+	}
+	m := b.mirrors.of(b.suite)
+	return runTold(ctx, b.say, dir, "install "+m.suite, debootstrap(m, filepath.Join(dir, rootTree), "minbase", b.allPackages(), hooks...)...)
+}
+
+func (b rootBuild) writeImage(ctx context.Context, dir string) error {
+	if !b.xfs {
+		return runTold(ctx, b.say, dir, "write the image", "mkfs.ext4", "-q", "-F", "-L", "root", "-m", "0",
+			"-i", "65536", "-E", "lazy_itable_init=1", "-d", rootTree, baseFile, rootSize)
+	}
+	kernel, err := b.kernel()
+	if err != nil {
+		return err
+	}
+	b.say("write the image")
+	return writeXFS(ctx, dir, filepath.Join(kernel, kernelFile))
+}
+
+// debootstrap is the command line that fills a tree. Mirrors of archived
 // releases have long expired signatures.
-func debootstrap(m mirrors, tree string) []string {
+func debootstrap(m mirrors, tree, variant string, packages []string, options ...string) []string {
 	argv := []string{
-		"mmdebstrap", "--variant=minbase", "--include=" + strings.Join(rootPackages(), ","),
+		"mmdebstrap", "--variant=" + variant, "--include=" + strings.Join(packages, ","),
 		`--aptopt=Acquire::Check-Valid-Until "false"`,
 		"--dpkgopt=path-exclude=/usr/share/man/*",
 		"--dpkgopt=path-exclude=/usr/share/doc/*",
 		"--dpkgopt=path-exclude=/usr/share/locale/*",
-		m.suite, tree,
 	}
-	return append(argv, m.lines...)
+	return slices.Concat(argv, options, []string{m.suite, tree}, m.lines)
 }
 
 // adapt turns a plain Debian into the root of all machines: nothing in it

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -38,6 +39,49 @@ func seed(name, machineID, authorizedKey string, host keyPair, address, gateway 
 		{"root/.ssh/authorized_keys", 0o600, authorizedKey + "\n"},
 	}
 }
+
+// adaptSeed adds the key of the system's login, and the configuration of its network manager,
+// which then writes resolv.conf.
+func (s system) adaptSeed(files []file, authorizedKey string, address, gateway netip.Addr) []file {
+	if !s.isDefault() {
+		files = append(files, file{"etc/ssh/authorized_keys/" + loginUser, 0o644, authorizedKey + "\n"})
+	}
+	if s.network == byInit {
+		return files
+	}
+	files = slices.DeleteFunc(files, func(f file) bool { return f.path == "etc/resolv.conf" })
+	config := map[networkManager]file{
+		byNetplan:        {"etc/netplan/50-lab.yaml", 0o600, netplanConfig},
+		byNetworkManager: {"etc/NetworkManager/system-connections/vec0.nmconnection", 0o600, networkManagerConfig},
+	}[s.network]
+	config.data = fmt.Sprintf(config.data, address, gateway, address6Of(address), address6Of(gateway))
+	return append(files, config)
+}
+
+const netplanConfig = `network:
+  version: 2
+  ethernets:
+    vec0:
+      addresses: ["%[1]s/24", "%[3]s/64"]
+      routes: [{to: default, via: "%[2]s"}, {to: default, via: "%[4]s"}]
+      nameservers: {addresses: ["%[2]s"]}
+      accept-ra: false
+`
+
+const networkManagerConfig = `[connection]
+id=vec0
+type=ethernet
+interface-name=vec0
+
+[ipv4]
+method=manual
+address1=%[1]s/24,%[2]s
+dns=%[2]s
+
+[ipv6]
+method=manual
+address1=%[3]s/64,%[4]s
+`
 
 // archive packs files with their directories. The directories' modes are those
 // of the image, except .ssh, which sshd wants closed.

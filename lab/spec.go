@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -44,6 +45,10 @@ type Spec struct {
 	// address of each in every lab.
 	DualStack bool
 
+	// SourceCheck makes the network drop packets whose source is not the address
+	// of the machine that sends them, as the networks of clouds do.
+	SourceCheck bool
+
 	// Kubernetes is the version that the inventory asks for, without a leading
 	// v; empty: that of an existing lab, or the newest that muster builds.
 	Kubernetes string
@@ -61,6 +66,7 @@ type Machine struct {
 	Roles     []string // as in the inventory; empty: by the name
 	MemoryMiB int      // 0: 2048; taken from this computer only as far as used
 	Spare     bool     // runs, but is left out of the inventory: for joining it
+	System    string   // one of Systems; empty: DefaultSystem
 }
 
 // Standard gives the machines of a usual lab: control planes with etcd,
@@ -98,6 +104,7 @@ func (s Spec) withDefaults() (Spec, error) {
 		if len(m.Roles) == 0 {
 			m.Roles = rolesOf(m.Name)
 		}
+		m.System = cmp.Or(m.System, DefaultSystem)
 		m.Roles = slices.Sorted(slices.Values(m.Roles))
 		faults = append(faults, m.check())
 		if seen[m.Name] {
@@ -117,6 +124,9 @@ func (m Machine) check() error {
 	}
 	if m.MemoryMiB < leastMemoryMiB {
 		return fmt.Errorf("machine %s: %d MiB of memory: at least %d are needed to boot", m.Name, m.MemoryMiB, leastMemoryMiB)
+	}
+	if _, err := systemNamed(m.System); err != nil {
+		return fmt.Errorf("machine %s: %w", m.Name, err)
 	}
 	for _, r := range m.Roles {
 		if r != roleControlPlane && r != roleEtcd && r != roleWorker {

@@ -71,9 +71,9 @@ func TestSpecDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Spec{Name: "demo", Machines: []Machine{
-		{Name: "cp-1", Roles: []string{"control-plane", "etcd"}, MemoryMiB: 2048},
-		{Name: "w-1", Roles: []string{"worker"}, MemoryMiB: 2048},
-		{Name: "w-2", Roles: []string{"worker"}, MemoryMiB: 2048},
+		{Name: "cp-1", Roles: []string{"control-plane", "etcd"}, MemoryMiB: 2048, System: "debian"},
+		{Name: "w-1", Roles: []string{"worker"}, MemoryMiB: 2048, System: "debian"},
+		{Name: "w-2", Roles: []string{"worker"}, MemoryMiB: 2048, System: "debian"},
 	}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -17,13 +17,14 @@ import (
 
 // record is lab.json: what must stay the same each time a lab is started.
 type record struct {
-	Name       string          `json:"name"`
-	Kubernetes string          `json:"kubernetes"`
-	Bare       bool            `json:"bare,omitempty"`
-	DualStack  bool            `json:"dualStack,omitempty"`
-	Driver     string          `json:"driver"`
-	APIPort    int             `json:"apiPort,omitempty"`
-	Machines   []machineRecord `json:"machines"` // sorted by address
+	Name        string          `json:"name"`
+	Kubernetes  string          `json:"kubernetes"`
+	Bare        bool            `json:"bare,omitempty"`
+	DualStack   bool            `json:"dualStack,omitempty"`
+	SourceCheck bool            `json:"sourceCheck,omitempty"`
+	Driver      string          `json:"driver"`
+	APIPort     int             `json:"apiPort,omitempty"`
+	Machines    []machineRecord `json:"machines"` // sorted by address
 }
 
 type machineRecord struct {
@@ -32,9 +33,16 @@ type machineRecord struct {
 	Address   netip.Addr `json:"address"`
 	MemoryMiB int        `json:"memoryMiB"`
 	Spare     bool       `json:"spare,omitempty"`
-	Core      int        `json:"core"`    // number of the one processor it runs on
-	SSHPort   int        `json:"sshPort"` // on 127.0.0.1
-	HostKey   string     `json:"hostKey"` // its public key, as in known_hosts
+	System    string     `json:"system,omitempty"` // empty is the default
+	Core      int        `json:"core"`             // number of the one processor it runs on
+	SSHPort   int        `json:"sshPort"`          // on 127.0.0.1
+	HostKey   string     `json:"hostKey"`          // its public key, as in known_hosts
+}
+
+// system returns the machine's system, whose name load has checked.
+func (m machineRecord) system() system {
+	s, _ := systemNamed(m.System)
+	return s
 }
 
 // stateRoot is the directory that holds one directory per lab.
@@ -75,7 +83,13 @@ func (d labDir) load() (record, error) {
 	if err != nil {
 		return r, err
 	}
-	if err := json.Unmarshal(data, &r); err != nil {
+	err = json.Unmarshal(data, &r)
+	for _, m := range r.Machines {
+		if _, unknown := systemNamed(m.System); err == nil {
+			err = unknown
+		}
+	}
+	if err != nil {
 		return r, fmt.Errorf("read %s: %w: remove the lab with \"muster lab down --name %s\"", d.path("lab.json"), err, filepath.Base(string(d)))
 	}
 	return r, nil

@@ -52,15 +52,13 @@ func umlArguments(m launch) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []string{
+	args := append([]string{
 		"umid=" + m.Name,
 		"uml_dir=" + umlSockets,
 		"mem=" + strconv.Itoa(m.MemoryMiB) + "M",
 		"ubd0=" + diskFile + "," + base,
 		"ubd1r=" + seedFile,
 		"root=/dev/ubda", "rw",
-		// The image's inode tables are zero already: it is a new sparse file.
-		"rootflags=noinit_itable",
 		"init=" + guestInit,
 		// Without gro large segments are dropped and transfers hang.
 		"vec0:transport=tap,ifname=" + m.Tap + ",depth=128,gro=1,mac=" + m.MAC,
@@ -73,11 +71,16 @@ func umlArguments(m launch) ([]string, error) {
 		"systemd.show_status=0",
 		// Drivers are built in, but a machine has only the devices that it made.
 		"dummy.numdummies=0", "fb_tunnels=none",
-		"muster.address=" + m.Address.String(),
-		"muster.gateway=" + m.Gateway.String(),
-		"muster.address6=" + m.Address6.String(),
-		"muster.gateway6=" + m.Gateway6.String(),
-	}, nil
+	}, m.System.kernelArguments()...)
+	if m.System.network != byInit {
+		return args, nil
+	}
+	return append(args,
+		"muster.address="+m.Address.String(),
+		"muster.gateway="+m.Gateway.String(),
+		"muster.address6="+m.Address6.String(),
+		"muster.gateway6="+m.Gateway6.String(),
+	), nil
 }
 
 func (u uml) Start(ctx context.Context, m launch) (Process, error) {

@@ -61,14 +61,14 @@ func (l *Lab) make(ctx context.Context, spec Spec, t *teller) error {
 		return err
 	}
 	defer unlock() //nolint:errcheck // the lock ends with its descriptor either way
-	if err := l.takeImages(ctx, t); err != nil {
-		return err
-	}
 	before, err := l.dir.load()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if l.record, err = merge(ctx, before, spec); err != nil {
+		return err
+	}
+	if err := l.takeImages(ctx, spec.Machines, t); err != nil {
 		return err
 	}
 	if err := l.writeFiles(); err != nil {
@@ -80,6 +80,11 @@ func (l *Lab) make(ctx context.Context, spec Spec, t *teller) error {
 		return err
 	}
 	defer ns.Close() //nolint:errcheck // the namespace has a name
+	if before.SourceCheck || spec.SourceCheck {
+		if err := checkSources(ctx, ns, l.record); err != nil {
+			return err
+		}
+	}
 	for _, m := range l.record.Machines {
 		if err := l.start(ctx, ns, m); err != nil {
 			return fmt.Errorf("start %s: %w", m.Name, err)
@@ -158,7 +163,8 @@ func (l *Lab) writeMachine(m *machineRecord, authorizedKey string, modules []byt
 	if err != nil {
 		return err
 	}
-	data, err := archive(seed(m.Name, newMachineID(), authorizedKey, host, m.Address, netip.MustParseAddr(gatewayAddress)))
+	gateway := netip.MustParseAddr(gatewayAddress)
+	data, err := archive(m.system().adaptSeed(seed(m.Name, newMachineID(), authorizedKey, host, m.Address, gateway), authorizedKey, m.Address, gateway))
 	if err != nil {
 		return err
 	}

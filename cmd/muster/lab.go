@@ -46,7 +46,8 @@ func newLabCommand(s streams) *cobra.Command {
 func newLabUp(s streams, name *string) *cobra.Command {
 	var controlPlanes, workers, spares int
 	var memory, kubernetes string
-	var bare, dualStack bool
+	var bare, dualStack, sourceCheck bool
+	var systems []string
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Make and start the lab's machines, or those that are missing",
@@ -62,7 +63,11 @@ func newLabUp(s streams, name *string) *cobra.Command {
 			if controlPlanes%2 == 0 && !bare {
 				return fmt.Errorf("%d control planes, each with a member of etcd: use an odd number, or --bare for machines without an inventory", controlPlanes)
 			}
-			spec := lab.Spec{Name: *name, Machines: lab.Standard(controlPlanes, workers, spares, mib), Bare: bare, DualStack: dualStack, Kubernetes: kubernetes}
+			machines, err := lab.WithSystems(lab.Standard(controlPlanes, workers, spares, mib), systems...)
+			if err != nil {
+				return err
+			}
+			spec := lab.Spec{Name: *name, Machines: machines, Bare: bare, DualStack: dualStack, SourceCheck: sourceCheck, Kubernetes: kubernetes}
 			l, err := lab.Up(cmd.Context(), spec, func(e lab.Event) {
 				fmt.Fprintln(s.err, e) //nolint:errcheck // progress that is not read is no fault
 			})
@@ -83,6 +88,8 @@ func newLabUp(s streams, name *string) *cobra.Command {
 	f.StringVar(&memory, "memory", "2G", "memory of each machine, as in 1536M or 2G; only what is used is taken")
 	f.StringVar(&kubernetes, "kubernetes", "", "`version` of Kubernetes in the inventory (default that of the existing lab, or the newest)")
 	f.BoolVar(&dualStack, "dual-stack", false, "an inventory with IPv4 and IPv6 (machines have both anyway)")
+	f.StringSliceVar(&systems, "system", nil, "`systems` of the machines, one for all or one for each: "+strings.Join(lab.Systems(), ", "))
+	f.BoolVar(&sourceCheck, "source-check", false, "a network that drops foreign source addresses, as clouds do")
 	f.BoolVar(&bare, "bare", false, "machines alone, no inventory")
 	return cmd
 }

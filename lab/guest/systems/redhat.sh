@@ -1,0 +1,34 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Debian's policy, changed where Red Hat's differs in what a cluster needs.
+set -eu
+mkdir /tmp/policy
+cd /tmp/policy
+cat >lab.te <<'END'
+policy_module(lab, 1.0)
+gen_require(`
+	type dockerd_t, kubelet_t, firewalld_t, NetworkManager_t, chronyc_t;
+')
+# As in container-selinux, which confines containers and not what starts them.
+unconfined_domain(dockerd_t)
+unconfined_domain(kubelet_t)
+# Debian's policy breaks these programs of Debian.
+permissive firewalld_t;
+permissive NetworkManager_t;
+permissive chronyc_t;
+END
+cat >stricter.cil <<'END'
+; container-selinux has this name for the programs of a runtime.
+(typealias container_runtime_exec_t)
+(typealiasactual container_runtime_exec_t dockerd_exec_t)
+; Red Hat's systemd may mount over directories and files, except those with
+; secrets (selinux-policy: init.te, files_mounton_non_security).
+(deny init_t security_file_type (file (mounton)))
+(deny init_t file_type (sock_file (mounton)))
+END
+make -f /usr/share/selinux/devel/Makefile lab.pp
+semodule --noreload --install lab.pp --install stricter.cil
+cd /
+rm -r /tmp/policy
+sed -i 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
+systemctl enable firewalld NetworkManager chrony auditd
