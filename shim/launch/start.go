@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,8 +31,12 @@ func serviceSocket(o task.Options) string {
 }
 
 // serviceTimeout is how long the node's service may take to answer before the pod
-// gets a shim of its own.
-const serviceTimeout = 200 * time.Millisecond
+// gets a shim of its own. It covers a busy host, and the replacement of a worker that
+// hangs. A service that does not run refuses the connection at once.
+const serviceTimeout = 10 * time.Second
+
+// cleanupDialTimeout is short, as Delete tries several sockets within cleanupTimeout.
+const cleanupDialTimeout = 200 * time.Millisecond
 
 // Modes of a shim.
 const (
@@ -62,6 +69,8 @@ func Start(i Invocation, in io.Reader, out io.Writer) error {
 		socket := serviceSocket(options)
 		if err := askService(socket, i.TTRPC); err == nil {
 			address = "unix://" + socket
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			warn(i.Bundle, fmt.Sprintf("container %s gets a shim of its own: the service at %s does not serve it: %v", i.ID, socket, err))
 		}
 	case PodMode:
 	default:
@@ -73,6 +82,16 @@ func Start(i Invocation, in io.Reader, out io.Writer) error {
 		}
 	}
 	return answer(out, address, legacy)
+}
+
+// warn writes a line to the fifo in the bundle, which containerd copies to its log.
+func warn(bundle, text string) {
+	log, err := os.OpenFile(filepath.Join(bundle, "log"), os.O_RDWR|os.O_APPEND|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return
+	}
+	defer log.Close()
+	fmt.Fprintf(log, "level=WARN msg=%q\n", text)
 }
 
 // modeOf returns the configured mode, if any. A configured cgroup requires a shim
@@ -195,7 +214,7 @@ const cleanupTimeout = 4 * time.Second
 func askCleanup(i Invocation) (api.DeleteResponse, error) {
 	var exit api.DeleteResponse
 	for _, socket := range socketsOf(i) {
-		c, err := ttrpc.Dial(socket, serviceTimeout)
+		c, err := ttrpc.Dial(socket, cleanupDialTimeout)
 		if err != nil {
 			continue
 		}

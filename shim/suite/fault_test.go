@@ -169,7 +169,23 @@ func TestServiceIsDown(t *testing.T) {
 	liveOnce(t, c, "one", 5)
 }
 
-// A service that hangs holds up no pod either (200 ms).
+// A service that answers late, as on a busy host, still gets the pod.
+func TestServiceIsSlow(t *testing.T) {
+	c := newContainerd(t, "none")
+	service := startService(t, c)
+	ok(t, service.Process.Signal(unix.SIGSTOP))
+	late := time.AfterFunc(time.Second, func() { _ = service.Process.Signal(unix.SIGCONT) })
+	defer late.Stop()
+	ct := running(t, c, shimtest.Spec{ID: "one", Args: forever})
+	pid := must[api.StateResponse](t)(ct.State("")).PID
+	status := string(must[[]byte](t)(os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))))
+	if !strings.Contains(status, fmt.Sprintf("PPid:\t%d\n", service.Process.Pid)) {
+		t.Errorf("the service %d is not the container's parent:\n%s", service.Process.Pid, status)
+	}
+	must[api.DeleteResponse](t)(ct.Remove())
+}
+
+// A service that hangs keeps no pod from starting.
 func TestServiceHangs(t *testing.T) {
 	c := newContainerd(t, "none")
 	service := startService(t, c)
