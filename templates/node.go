@@ -61,6 +61,8 @@ type ContainerdConfig struct {
 	Runc bool
 	// CNIConfDir has the configuration of the pod network; empty means muster's own.
 	CNIConfDir string
+	// SELinux is set if containers get the container types of the host's policy.
+	SELinux bool
 }
 
 // Render returns the TOML document for ContainerdConfigPath.
@@ -75,7 +77,8 @@ func (c ContainerdConfig) Render() ([]byte, error) {
 	}
 	return render("containerd.toml.tmpl", struct {
 		SandboxImage, RegistryHosts, CNIBinDir, CNIConfDir, Runc, DefaultRuntime string
-	}{c.SandboxImage, ContainerdRegistryHosts, CNIBinDir, cmp.Or(c.CNIConfDir, CNIConfDir), BinDir + "/runc", runtime})
+		SELinux                                                                  bool
+	}{c.SandboxImage, ContainerdRegistryHosts, CNIBinDir, cmp.Or(c.CNIConfDir, CNIConfDir), BinDir + "/runc", runtime, c.SELinux})
 }
 
 // KubeletUnit is kubelet.service.

@@ -24,7 +24,7 @@ func settings(unit []byte, name string) []string {
 // A service that is root for one right sees its own credentials, and neither
 // those of others nor a socket that gives it the rest. The reconciler needs D-Bus.
 func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
-	sockets := []string{"/run/containerd", "/run/dbus", "/run/systemd/private"}
+	sockets := []string{"/run/containerd", "/run/dbus"}
 	for _, test := range []struct {
 		unit, own string
 		hidden    []string
@@ -37,16 +37,20 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 	} {
 		unit, own := test.unit, test.own
 		text := rendered(t, unit)
-		if got := settings(text, "TemporaryFileSystem"); len(got) != 1 || got[0] != templates.KubernetesDir+":ro" {
-			t.Errorf("%s: sees what is in %s: %q", unit, templates.KubernetesDir, got)
+		if got := settings(text, "TemporaryFileSystem"); !slices.Contains(got, "/etc:ro") || test.hidden != nil && !slices.Contains(got, "/run/systemd:ro") {
+			t.Errorf("%s: sees what is in /etc or /run/systemd: %q", unit, got)
 		}
-		for _, path := range settings(text, "BindReadOnlyPaths") {
-			if !strings.Contains(path, "/"+own+".") && path != "/etc/kubernetes/pki/ca.crt" {
+		public := []string{
+			"/etc/kubernetes/pki/ca.crt", "/etc/muster", "/run/systemd/notify", "-/etc/alternatives", "-/etc/hosts", "-/etc/ld.so.cache",
+			"-/etc/nsswitch.conf", "-/etc/protocols", "-/etc/resolv.conf", "-/etc/services",
+		}
+		for _, path := range strings.Fields(strings.Join(settings(text, "BindReadOnlyPaths"), " ")) {
+			if !strings.Contains(path, "/"+own+".") && !slices.Contains(public, path) {
 				t.Errorf("%s: sees %s", unit, path)
 			}
 		}
 		hidden := strings.Join(settings(text, "InaccessiblePaths"), " ")
-		for _, path := range append([]string{"/var/lib/kubelet", "/etc/ssh"}, test.hidden...) {
+		for _, path := range append([]string{"/var/lib/kubelet"}, test.hidden...) {
 			if !strings.Contains(hidden, "-"+path) {
 				t.Errorf("%s: %s is open to it", unit, path)
 			}
@@ -58,7 +62,7 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 // renames, which ends an InaccessiblePaths: there it sees only those that are named.
 func TestBackupSeesWhatItReads(t *testing.T) {
 	text := rendered(t, "muster-backup.service")
-	if got := settings(text, "TemporaryFileSystem"); !slices.Equal(got, []string{"/etc:ro"}) {
+	if got := settings(text, "TemporaryFileSystem"); !slices.Equal(got, []string{"/etc:ro", "/run/systemd:ro"}) {
 		t.Errorf("it sees what is in /etc: %q", got)
 	}
 	bound := settings(text, "BindReadOnlyPaths")
@@ -73,7 +77,7 @@ func TestBackupSeesWhatItReads(t *testing.T) {
 		}
 	}
 	hidden := strings.Fields(strings.Join(settings(text, "InaccessiblePaths"), " "))
-	for _, path := range []string{templates.KubeletDir, templates.EtcdDataDir, "/var/lib/containerd", "/run/containerd", "/run/dbus", "/run/systemd/private"} {
+	for _, path := range []string{templates.KubeletDir, templates.EtcdDataDir, "/var/lib/containerd", "/run/containerd", "/run/dbus"} {
 		if !slices.Contains(hidden, "-"+path) {
 			t.Errorf("%s is open to it", path)
 		}

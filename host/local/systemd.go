@@ -209,8 +209,22 @@ func restarts(ctx context.Context, conn *dbus.Conn, name string) (uint32, error)
 // API server waits a minute for requests, which no client sends any more.
 const stopTimeout = 10 * time.Second
 
+// requestStop queues the job that stops a unit. One with RefuseManualStop stops only as a
+// dependency: here of a transient unit that conflicts with it.
+func requestStop(ctx context.Context, conn *dbus.Conn, name string) error {
+	_, err := conn.StopUnitContext(ctx, name, "replace", nil)
+	var refused godbus.Error
+	if !errors.As(err, &refused) || refused.Name != "org.freedesktop.systemd1.OnlyByDependency" {
+		return err
+	}
+	_, err = conn.StartTransientUnitContext(ctx, fmt.Sprintf("stop-%d-%s", time.Now().UnixNano(), name), "replace", []dbus.Property{
+		dbus.PropConflicts(name), dbus.PropType("oneshot"), dbus.PropExecStart([]string{"/bin/true"}, false),
+	}, nil)
+	return err
+}
+
 func stop(ctx context.Context, conn *dbus.Conn, name string) error {
-	if _, err := conn.StopUnitContext(ctx, name, "replace", nil); err != nil {
+	if err := requestStop(ctx, conn, name); err != nil {
 		return fmt.Errorf("stop %s: %w", name, err)
 	}
 	stopping, cancel := context.WithTimeout(ctx, stopTimeout)
