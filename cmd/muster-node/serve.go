@@ -24,7 +24,12 @@ import (
 // although a call may be at work: the end of the process ends that.
 func serve(ctx context.Context, _ []string, in io.Reader, out io.Writer) error {
 	if os.Geteuid() != 0 {
-		return errors.New("serve: needs root; log in as root or give the user sudo without a password")
+		return errors.New("serve: needs root; log in as root or as a user with sudo")
+	}
+	// What muster writes and finds must not depend on the login.
+	syscall.Umask(0o022)
+	if err := os.Setenv("PATH", local.Path); err != nil {
+		return err
 	}
 	session, err := protocol.Server(stdio{polled(in), out})
 	if err != nil {
