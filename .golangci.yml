@@ -4,7 +4,7 @@
 version: "2"
 
 run:
-  timeout: 10m
+  timeout: 40m # with cold caches it compiles all dependencies
   modules-download-mode: readonly
 
 linters:

@@ -8,9 +8,9 @@ BIN := bin
 CACHE ?= $(if $(XDG_CACHE_HOME),$(XDG_CACHE_HOME),$(HOME)/.cache)/muster
 LAB ?= demo
 LABDIR = $(if $(XDG_STATE_HOME),$(XDG_STATE_HOME),$(HOME)/.local/state)/muster/lab/$(LAB)
-# A test that fails is run once more: virtual machines and real programs on two
-# busy cores miss a deadline now and then. Both runs are in the output.
-GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname --rerun-fails=1 --rerun-fails-run-root-test
+GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname
+RELEASED := 9fac7d36
+TAGS := browser,clients,emulated,former,kernel,peers,qemu,soak,vm
 GOLANGCI := $(CACHE)/tools/golangci-lint-2.15.0
 
 # Both lie in the lab's own folder and leave with it: your kubeconfig is not
@@ -46,11 +46,11 @@ unit race: PACKAGES_FOR = unit
 test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios)
 
 .PHONY: test
-test: tools unit e2e ## unit tests, real kernel, the short scenarios on virtual machines; CONTRIBUTING.md lists the rest
+test: tools unit e2e ## unit tests, real kernel, the life of a cluster on virtual machines; CONTRIBUTING.md lists the rest
 
 .PHONY: unit
 unit: tools oracle ## tests that need no machine
-	$(GO) vet ./...
+	$(GO) vet -tags $(TAGS) ./...
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/muster
 	$(GOTEST) --packages ./...
 
@@ -96,12 +96,17 @@ race: export GORACE = atexit_sleep_ms=0
 race: tools ## the same with the race detector
 	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/... ./ui/...
 
-# The limit is for all scenarios together, and each of the long ones takes half an hour or more.
 .PHONY: e2e
 e2e: PACKAGES_FOR = $(if $(MUSTER_E2E_ALL),scenarios)
-e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 adds the long scenarios: many hours
+e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 runs all scenarios
 	$(BIN)/muster bundle build
-	$(GOTEST) --packages ./e2e/... -- -tags vm -p 1 -count 1 -timeout $(if $(MUSTER_E2E_ALL),24h,80m)
+	$(GO) run ./e2e/verify $(if $(MUSTER_E2E_ALL),,-run '^Test(Life|ProxierOnRealKernel)$$')
+
+.PHONY: verify
+verify: PACKAGES_FOR = scenarios
+verify: tools $(BIN)/muster ## all scenarios, or those that match RUN: many hours; continues after an interruption
+	$(BIN)/muster bundle build
+	$(GO) run ./e2e/verify -continue -run '$(RUN)'
 
 # 40 Services that come, go and change take every kind of operation several
 # times; with the 300 of `make test` it would be hours.
@@ -194,8 +199,8 @@ outdated: ## newer releases and known vulnerabilities of what is pinned: docs/ve
 	@$(GO) run ./internal/outdated
 
 .PHONY: lint
-lint: $(GOLANGCI) ## the linter, with .golangci.yml
-	$(GOLANGCI) run ./...
+lint: $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than the first release
+	$(GOLANGCI) run --new-from-rev $(RELEASED) --build-tags $(TAGS) ./...
 
 $(GOLANGCI):
 	mkdir -p $(@D)

@@ -19,7 +19,6 @@ import (
 
 // TestAddons uses each add-on as people do: it is switched on in a running cluster, and off again.
 func TestAddons(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-addons", Machines: lab.Standard(1, 1, 0, 2048)})
 	machines := []string{"cp-1", "w-1"}
 	bare := u.states(t, machines...)
@@ -176,7 +175,6 @@ func (u *user) addonsOff(t *testing.T) {
 
 // TestAddonLosesItsVolume replaces the machine with the volume of an add-on, which then starts with an empty one.
 func TestAddonLosesItsVolume(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-volume", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "init")
 	u.muster(t, "addons", "enable", "local-path", "registry")
@@ -193,7 +191,6 @@ func TestAddonLosesItsVolume(t *testing.T) {
 
 // TestAddonsInOperation takes a cluster with add-ons through what happens after its first day.
 func TestAddonsInOperation(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-operation", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "addons", "enable", "local-path", "network-policies", "registry")
 	u.muster(t, "bundle", "build")

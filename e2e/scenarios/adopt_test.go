@@ -26,7 +26,6 @@ import (
 // TestAdopt takes over a kubeadm cluster of a control plane and two workers while clients use it. One worker
 // has the cgroup driver cgroupfs, and is drained.
 func TestAdopt(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-adopt", Machines: lab.Standard(1, 2, 0, 2048)})
 	k := kubeadmCluster{machines: []string{"cp-1", "w-1", "w-2"}, client: "w-1", cgroupfs: "w-2"}
 	k.install(t, u, u.peerBundle(t))
@@ -35,7 +34,6 @@ func TestAdopt(t *testing.T) {
 
 // TestAdoptControlPlanes is the same with three control planes, where no request to the API may fail either.
 func TestAdoptControlPlanes(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-adopt", Machines: controlPlanesWithPods()})
 	k := kubeadmCluster{machines: []string{"cp-1", "cp-2", "cp-3"}, client: "cp-2"}
 	k.install(t, u, u.peerBundle(t))

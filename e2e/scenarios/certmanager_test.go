@@ -24,7 +24,6 @@ import (
 
 // TestCertManager has certificates issued by a CA in the cluster and by an ACME server, and served by the ingress.
 func TestCertManager(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-certs", Machines: lab.Standard(1, 1, 0, 2048)})
 	u.muster(t, "addons", "enable", "cert-manager", "ingress")
 	t.Log(u.muster(t, "bundle", "build"))

@@ -23,7 +23,6 @@ import (
 // TestChoices changes the lines that select the network between hosts, the service proxy and the
 // shim in a running cluster, while clients use a Service.
 func TestChoices(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-choices", Machines: lab.Standard(1, 2, 0, 1536)})
 	u.muster(t, "init")
 	u.muster(t, "sample")

@@ -17,7 +17,6 @@ import (
 // at the first that fails.
 func TestCluster(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e", Machines: lab.Standard(1, 2, 1, 1536)})
-	u.skipIfSlow(t)
 	all := []string{"cp-1", "w-1", "w-2", "w-3"}
 	bare := u.states(t, all...)
 	for _, part := range []struct {

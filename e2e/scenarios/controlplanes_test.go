@@ -27,7 +27,6 @@ const vip = "10.77.0.9"
 // can, while clients write to the API: on a node through its local address and through
 // the Service, and outside of the cluster through the virtual address.
 func TestControlPlanes(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-planes", Machines: lab.Standard(3, 1, 0, 2048)})
 	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1"}
 	u.edit(t, "\napi:\n", "\napi:\n  vip: "+vip+"\n")

@@ -19,7 +19,6 @@ const bridged = `{"cniVersion": "1.0.0", "name": "own", "plugins": [{"type": "br
 // TestCustomNetwork installs a cluster that waits for a cloud controller manager and a pod network, does
 // their work by hand, and then removes the service proxy.
 func TestCustomNetwork(t *testing.T) {
-	skipUnlessAll(t)
 	both := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-custom", Machines: []lab.Machine{{Name: "cp-1", Roles: both, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})
 	u.edit(t, "\nhosts:\n", "\nnetwork: {cni: custom}\ncloudProvider: external\nhosts:\n")

@@ -67,7 +67,6 @@ func (u *user) diagnosed(t *testing.T) {
 // TestStuck follows what muster says about a namespace that is not deleted. While that becomes overdue,
 // it captures the packets of a pod.
 func TestStuck(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-stuck", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536}}})
 	u.muster(t, "init")
 	u.muster(t, "sample")

@@ -20,7 +20,6 @@ func TestDualStack(t *testing.T) {
 		{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536},
 		{Name: "w-1", MemoryMiB: 1536},
 	}})
-	u.skipIfSlow(t)
 	bare := u.states(t, "cp-1", "w-1")
 	for _, part := range []struct {
 		name string

@@ -25,7 +25,6 @@ const earlierKubernetes = "1.36.3"
 // TestEarlierVersion installs a cluster with an earlier muster and continues with this
 // one. Containers run on, and the Service of the sample answers meanwhile.
 func TestEarlierVersion(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-earlier", Kubernetes: earlierKubernetes, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}
 	bare := u.states(t, machines...)

@@ -21,7 +21,6 @@ func TestThreeMembers(t *testing.T) {
 		{Name: "w-1", Roles: []string{"worker", "etcd"}},
 		{Name: "w-2", Roles: []string{"worker", "etcd"}},
 	}})
-	u.skipIfSlow(t)
 	t.Log(u.muster(t, "init"))
 	u.allReady(t, "cp-1", "w-1", "w-2")
 	const health = "/opt/muster/bin/muster-etcd health --config /etc/muster/etcd.yaml"

@@ -19,7 +19,6 @@ const separateEvents = "\napi:\n  events: separate\n"
 // TestEvents gives the Events of a running cluster an etcd of their own, lets that fail, and returns to the shared one.
 // The first control plane has no member of etcd, so that the cluster continues without it.
 func TestEvents(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-events", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: []string{"control-plane"}, MemoryMiB: 2048}, {Name: "cp-2", Roles: []string{"control-plane", "etcd"}, MemoryMiB: 2048},
 	}})
@@ -58,7 +57,6 @@ func TestEvents(t *testing.T) {
 
 // TestEventsWithNewCAs replaces the CAs of a cluster that has an etcd for Events, and restores a backup with the former ones.
 func TestEventsWithNewCAs(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-events-cas", Machines: lab.Standard(1, 0, 0, 2048)})
 	u.edit(t, "\napi:\n", separateEvents)
 	u.muster(t, "init")

@@ -15,7 +15,6 @@ import (
 // TestExpired takes the power away from a cluster, and returns it when all certificates of its hosts
 // have expired. Pods start again from the images that arrived shortly before.
 func TestExpired(t *testing.T) {
-	skipUnlessAll(t)
 	machines := []string{"cp-1", "w-1"}
 	u := newUser(t, lab.Spec{Name: "e2e-expired", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.edit(t, "\nhosts:", "\ncertificates: {validity: 10m}\nhosts:")

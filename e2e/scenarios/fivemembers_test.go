@@ -16,7 +16,6 @@ import (
 // and back, while a client writes to the API. Some members have hosts of their own: five API
 // servers need more than two cores.
 func TestFiveMembers(t *testing.T) {
-	skipUnlessAll(t)
 	etcd := []string{"etcd"}
 	u := newUser(t, lab.Spec{Name: "e2e-five", Machines: []lab.Machine{
 		{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3", Roles: etcd}, {Name: "cp-4", Roles: etcd, Spare: true}, {Name: "cp-5", Roles: etcd, Spare: true},

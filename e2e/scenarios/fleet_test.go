@@ -20,7 +20,6 @@ import (
 // TestFleet installs, upgrades and changes three clusters of one machine each in waves. A fault in the second one keeps the third
 // as it is, and after a repair the same command continues.
 func TestFleet(t *testing.T) {
-	skipUnlessAll(t)
 	var machines []lab.Machine
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		machines = append(machines, lab.Machine{Name: name, Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536})

@@ -21,7 +21,6 @@ func TestGrowAndShrink(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-grow", Machines: []lab.Machine{
 		{Name: "cp-1"}, {Name: "cp-2", Spare: true}, {Name: "cp-3", Spare: true}, {Name: "w-1"}, {Name: "w-2", Spare: true},
 	}})
-	u.skipIfSlow(t)
 	bare := u.states(t, "cp-1", "cp-2", "cp-3", "w-1", "w-2")
 	u.list(t, "w-2")
 	u.edit(t, "\napi:\n", "\nnetwork: {pods: [10.244.4.0/22]}\napi:\n") // for four hosts

@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,54 +80,9 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 	if err := os.WriteFile(u.inventory, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, "config"))
+	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, "config"),
+		"MUSTER_SUDO_PASSWORD="+lab.SudoPassword)
 	return u
-}
-
-// slowSyscalls is how long 40,000 system calls of a lab machine take on a
-// computer that is too slow for all scenarios in one go: usual is a quarter of a
-// second.
-const slowSyscalls = 600 * time.Millisecond
-
-// skipIfSlow ends a test where all of them together would take hours.
-func (u *user) skipIfSlow(t *testing.T) {
-	t.Helper()
-	if u.slow(t) {
-		t.Skip("lab machines are slow on this computer, where TestBriefLife does the main job; MUSTER_E2E_ALL=1 runs this test too")
-	}
-}
-
-// skipUnlessAll ends a test that takes long on any computer, before it starts a machine.
-func skipUnlessAll(t *testing.T) {
-	t.Helper()
-	if os.Getenv("MUSTER_E2E_ALL") == "" {
-		t.Skip("this test takes half an hour; `make e2e MUSTER_E2E_ALL=1` runs it too")
-	}
-}
-
-// syscallTime is what the first test has measured. Near the limit a measurement for each test
-// could skip both TestCluster and TestBriefLife, and with them the main job.
-var syscallTime time.Duration
-
-// slow reports whether this computer is too slow for all scenarios. With
-// MUSTER_E2E_ALL=1 none is.
-func (u *user) slow(t *testing.T) bool {
-	t.Helper()
-	if syscallTime == 0 {
-		syscallTime = u.timeSyscalls(t)
-	}
-	t.Logf("40,000 system calls take %v", syscallTime)
-	return syscallTime > slowSyscalls && os.Getenv("MUSTER_E2E_ALL") == ""
-}
-
-func (u *user) timeSyscalls(t *testing.T) time.Duration {
-	t.Helper()
-	out := u.on(t, "cp-1", "a=$(date +%s%N); dd if=/dev/zero of=/dev/null bs=1 count=20000 2>/dev/null; echo $(($(date +%s%N) - a))")
-	took, err := strconv.ParseInt(out, 10, 64)
-	if err != nil {
-		t.Fatalf("time system calls: %v", err)
-	}
-	return time.Duration(took)
 }
 
 // result is what a command came to.

@@ -17,7 +17,6 @@ import (
 // TestInitKilled kills `muster init` 50 times with SIGKILL at random moments, and starts it again each time. Whenever an
 // install ends, the cluster has to be as after an undisturbed one, and a reset has to leave nothing.
 func TestInitKilled(t *testing.T) {
-	skipUnlessAll(t)
 	const kills = 50
 	u := newUser(t, lab.Spec{Name: "e2e-killed", Machines: lab.Standard(1, 1, 0, 1536)})
 	machines := []string{"cp-1", "w-1"}

@@ -25,7 +25,6 @@ func TestNeighbours(t *testing.T) {
 		{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536},
 		{Name: "w-1", MemoryMiB: 1536},
 	}})
-	u.skipIfSlow(t)
 	u.muster(t, "init")
 	u.muster(t, "sample")
 	to := u.hello(t)[0].ip + ":8080"

@@ -57,7 +57,6 @@ iptables -D INPUT -s 10.77.0.11 -p tcp ! --dport 22 -j DROP
 // the cluster works, and a reset gives everything back.
 func TestHostsAsPeopleHaveThem(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-people", Machines: lab.Standard(1, 1, 0, 1536)})
-	u.skipIfSlow(t)
 	for machine, commands := range spoil {
 		u.on(t, machine, "set -e\n"+commands)
 	}

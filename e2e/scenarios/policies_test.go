@@ -17,7 +17,6 @@ import (
 
 // TestNetworkPolicies has a server on w-1, and clients on both nodes.
 func TestNetworkPolicies(t *testing.T) {
-	skipUnlessAll(t)
 	// Pods of the sample, and so its image, are on both.
 	both := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-policies", Machines: []lab.Machine{{Name: "cp-1", Roles: both, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})

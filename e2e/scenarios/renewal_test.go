@@ -18,7 +18,6 @@ import (
 // TestRenewal runs a cluster for longer than its certificates are valid, without an apply. etcd has a
 // host of its own, which has no CA key. The wait is used for logins and Secrets, which restart nothing.
 func TestRenewal(t *testing.T) {
-	skipUnlessAll(t)
 	const validity = 10 * time.Minute
 	u := newUser(t, lab.Spec{Name: "e2e-renewal", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: []string{"control-plane"}}, {Name: "cp-2", Roles: []string{"etcd"}}, {Name: "w-1"},

@@ -22,14 +22,10 @@ import (
 )
 
 // TestRestore loses the disks of all control planes, and makes the cluster again from one
-// file: with three control planes where all scenarios run, and otherwise with one.
+// file.
 func TestRestore(t *testing.T) {
-	planes := 1
-	if os.Getenv("MUSTER_E2E_ALL") != "" {
-		planes = 3
-	}
+	const planes = 3
 	u := newUser(t, lab.Spec{Name: "e2e-restore", Machines: lab.Standard(planes, 1, 0, 1536)})
-	u.skipIfSlow(t)
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")
 	u.kubectl(t, "create", "configmap", "kept", "--from-literal=text=before")
@@ -82,7 +78,6 @@ func TestRestore(t *testing.T) {
 // TestRestoreOnNewMachine has nothing but the copy of a backup on an SFTP server, and a machine with
 // another address. The worker follows. MUSTER_TEST_DATABASE_MB is the size of the objects; the default is 10.
 func TestRestoreOnNewMachine(t *testing.T) {
-	skipUnlessAll(t)
 	megabytes, err := strconv.Atoi(cmp.Or(os.Getenv("MUSTER_TEST_DATABASE_MB"), "10"))
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,6 @@ import (
 
 // TestRolling reboots all hosts by one command, while a client uses a Service with pods on both workers.
 func TestRolling(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-rolling", Machines: lab.Standard(1, 2, 0, 1536)})
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")

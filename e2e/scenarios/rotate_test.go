@@ -21,7 +21,6 @@ import (
 // only API server restarts. It takes some time, as API servers read the CAs of kubelets every five
 // minutes.
 func TestRotateCA(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-rotate", Machines: lab.Standard(1, 1, 0, 2048)})
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")

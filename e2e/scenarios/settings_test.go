@@ -42,7 +42,6 @@ spec:
 // TestSettings adds settings of the kernel and of Kubernetes' programs to a running cluster, uses them in a pod, and
 // removes them again.
 func TestSettings(t *testing.T) {
-	skipUnlessAll(t)
 	roles := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-settings", Machines: []lab.Machine{{Name: "cp-1", Roles: roles, MemoryMiB: 1536}}})
 	bare := u.states(t, "cp-1")

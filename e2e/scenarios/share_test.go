@@ -32,7 +32,6 @@ func (u *user) transfers(t *testing.T, args ...string) transfers {
 
 // TestHostsShareTheBundle installs three hosts, joins a fourth, and repairs that behind a firewall.
 func TestHostsShareTheBundle(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-share", Machines: lab.Standard(1, 3, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2", "w-3"}
 	before := u.states(t, machines...)
@@ -80,7 +79,6 @@ func TestHostsShareTheBundle(t *testing.T) {
 
 // TestTenHosts installs the fewest hosts that share the bundle by default, and are announced in one request.
 func TestTenHosts(t *testing.T) {
-	skipUnlessAll(t)
 	machines := lab.Standard(1, 9, 0, 1024)
 	machines[0].MemoryMiB = 2048
 	u := newUser(t, lab.Spec{Name: "e2e-ten", Machines: machines})

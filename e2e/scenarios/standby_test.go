@@ -18,7 +18,6 @@ import (
 // TestStandby loses a site, continues the cluster at another one, and returns it without
 // loss. Each site is one machine.
 func TestStandby(t *testing.T) {
-	skipUnlessAll(t)
 	roles := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-standby", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: roles, MemoryMiB: 1536}, {Name: "cp-2", Roles: roles, MemoryMiB: 1536, Spare: true},

@@ -22,7 +22,6 @@ import (
 // TestUI opens every page of `muster ui` for a cluster of one machine, types into a shell, and opens pages again
 // without an API server and after its return.
 func TestUI(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-ui", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 2048}}})
 	u.muster(t, "init")
 	u.muster(t, "sample")

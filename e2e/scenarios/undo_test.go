@@ -16,7 +16,6 @@ import (
 
 // TestChanges uses saved plans, drift, history and undo on a cluster of two machines.
 func TestChanges(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-changes", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: []string{"control-plane", "etcd"}, MemoryMiB: 1536}, {Name: "w-1", Roles: []string{"worker"}, MemoryMiB: 1024},
 	}})

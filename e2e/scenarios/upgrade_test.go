@@ -30,7 +30,6 @@ import (
 // a patch version, to the former etcd and back, and to new CAs.
 // With MUSTER_TEST_FROM it begins with that version.
 func TestUpgrade(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-upgrade", Machines: lab.Standard(3, 2, 0, 2048)})
 	var versions []string // the oldest first
 	for _, r := range slices.Backward(kubernetes.Releases()) {

@@ -19,7 +19,6 @@ import (
 // TestUpgradeFaults interrupts upgrades: by a program that does not start, by the end of muster,
 // and by a node that loses power. The cluster serves, and the next command completes the work.
 func TestUpgradeFaults(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-faults", Machines: lab.Standard(1, 2, 0, 2048)})
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
 	u.build(t, before)
@@ -88,7 +87,6 @@ func TestUpgradeFaults(t *testing.T) {
 // TestUpgradeInterrupted is TestUpgradeFaults for three control planes, whose API servers have
 // two versions meanwhile.
 func TestUpgradeInterrupted(t *testing.T) {
-	skipUnlessAll(t)
 	u := newUser(t, lab.Spec{Name: "e2e-interrupted", Machines: lab.Standard(3, 2, 0, 2048)})
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
 	u.build(t, before)

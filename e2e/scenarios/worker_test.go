@@ -18,7 +18,6 @@ import (
 // Service with pods on both workers.
 func TestWorkerFails(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-worker", Machines: lab.Standard(1, 2, 0, 1536)})
-	u.skipIfSlow(t)
 	u.edit(t, "\nhosts:\n", "\npodEvictionTimeout: 1m\nhosts:\n")
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build vm
+
+package scenarios
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/bundle/bundletest"
+	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/lab"
+)
+
+// TestLife is the scenario of `make test`: what must never break, on one cluster of three systems.
+func TestLife(t *testing.T) {
+	members := []string{"worker", "etcd"}
+	s := newServers(t, lab.Spec{Name: "e2e-life", Machines: []lab.Machine{
+		{Name: "cp-1", System: "ubuntu24"}, {Name: "w-1", System: "redhat", Roles: members}, {Name: "w-2", System: "ubuntu22", Roles: members},
+	}})
+	inOrder(t, []part{
+		{"init", s.install},
+		{"sample answers", s.sample},
+		{"protections are on", s.protected},
+		{"second apply writes nothing", s.unchanged},
+		{"upgrade", s.upgrade},
+		{"a member of etcd is lost", func(t *testing.T) { s.loseMember(t, "w-2") }},
+		{"backup and restore", s.restore},
+		{"reset leaves nothing", s.leave},
+	})
+}
+
+// part is a part of a scenario.
+type part struct {
+	name string
+	run  func(t *testing.T)
+}
+
+// inOrder runs parts until one fails.
+func inOrder(t *testing.T, parts []part) {
+	for _, p := range parts {
+		if !t.Run(p.name, p.run) {
+			t.FailNow()
+		}
+	}
+}
+
+// upgrade installs the next patch version, and restarts no container.
+func (s servers) upgrade(t *testing.T) {
+	from := kubernetes.Newest().Version
+	to := s.bundleOfNextPatch(t, from)
+	before := s.containers(t)
+	s.edit(t, "kubernetes: "+from, "kubernetes: "+to)
+	t.Log(s.muster(t, "apply"))
+	for _, v := range strings.Fields(s.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}")) {
+		if v != "v"+to {
+			t.Errorf("a kubelet has %s, want %s", v, to)
+		}
+	}
+	if got := s.kubectl(t, "get", "--raw", "/version"); !strings.Contains(got, `"v`+to+`"`) {
+		t.Errorf("the API server has not %s: %s", to, got)
+	}
+	if diff := difference(before, s.containers(t)); diff != "" {
+		t.Errorf("containers were restarted:\n%s", diff)
+	}
+	s.answers(t)
+}
+
+// bundleOfNextPatch has all later commands use a bundle whose Kubernetes reports the next patch
+// version, and returns that. Its code is the same: a second release takes ten minutes to compile,
+// and TestUpgrade has the real ones.
+func (u *user) bundleOfNextPatch(t *testing.T, from string) string {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	patch := version.MustParseSemantic(from)
+	to := patch.WithPatch(patch.Patch() + 1).String()
+	if len(to) != len(from) {
+		to = from[:len(from)-1] + "8" // a way back is an upgrade of the programs, too
+	}
+	var place struct{ Directory string }
+	must(json.Unmarshal([]byte(u.muster(t, "bundle", "list", "-o", "json").stdout), &place))
+	b, err := bundle.Open(place.Directory)
+	must(err)
+	dir := u.dir + "/next-patch"
+	must(os.CopyFS(dir, os.DirFS(place.Directory)))
+	all := b.Artifacts()
+	a := &all[slices.IndexFunc(all, func(a bundle.Artifact) bool { return a.Name == "kubernetes" })]
+	r, err := b.OpenFile(a.Files[0])
+	must(err)
+	defer r.Close()
+	program, err := io.ReadAll(r)
+	must(err)
+	program = bytes.ReplaceAll(program, []byte("v"+from), []byte("v"+to))
+	a.Version, a.Files = to, []bundle.File{bundletest.Put(t, dir, a.Files[0].Name, string(program), a.Files[0].Mode)}
+	must(bundle.Write(dir, all))
+	u.env = append(u.env, "MUSTER_BUNDLE="+dir)
+	return to
+}
+
+// loseMember cuts the power of one of three members. The cluster continues, reports the loss, and
+// takes the member back.
+func (s servers) loseMember(t *testing.T, machine string) {
+	if err := s.lab.Kill(t.Context(), machine); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, time.Minute, "a write with one of three members down", func() error {
+		if r := s.run(t, "kubectl", "", "create", "configmap", "written"); r.code != 0 && !strings.Contains(r.stderr, "already exists") {
+			return fmt.Errorf("%s", r)
+		}
+		return nil
+	})
+	if r := s.run(t, "muster", "", "status"); r.code == 0 || !strings.Contains(r.stdout+r.stderr, machine) {
+		t.Errorf("status does not report %s: %s", machine, r)
+	}
+	if err := s.lab.Start(t.Context(), machine); err != nil {
+		t.Fatal(err)
+	}
+	s.runsAgain(t, 3*time.Minute)
+}
+
+// restore returns the cluster to a backup.
+func (s servers) restore(t *testing.T) {
+	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
+	t.Log(s.muster(t, "backup", "create", "--to", s.dir))
+	s.kubectl(t, "delete", "secret", "password")
+	s.kubectl(t, "create", "configmap", "later")
+	t.Log(s.muster(t, "restore", s.backupFile(t), "--yes"))
+	if got := s.kubectl(t, "get", "secret", "password", "-o", "go-template={{.data.text | base64decode}}"); got != "secret" {
+		t.Errorf("the restored Secret has %q", got)
+	}
+	if got := s.kubectl(t, "get", "configmap", "later", "--ignore-not-found"); got != "" {
+		t.Errorf("an object from after the backup is there: %s", got)
+	}
+	s.runsAgain(t, 2*time.Minute)
+	s.answers(t)
+}
