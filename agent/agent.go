@@ -253,8 +253,12 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.task.Change(ctx, e.host(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("record the run: %w", err))
 	}
+	relabel := step.Relabel(e.agent.Host, s)
 	if err := e.do(ctx, s); err != nil {
 		return e.fail(ctx, s, err)
+	}
+	if err := relabel(ctx); err != nil {
+		return e.fail(ctx, s, fmt.Errorf("set SELinux labels: %w", err))
 	}
 	if err := e.agent.Journal.Did(s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))

@@ -47,6 +47,8 @@ func (a *Agent) undoPart(ctx context.Context, s step.Undo, entries []Entry) erro
 	switch s := s.(type) {
 	case step.StopUnits:
 		return a.stopUnits(ctx, entries)
+	case step.RestoreProtections:
+		return a.restoreProtections(ctx, entries)
 	case step.ReplayJournal:
 		if s.Install {
 			entries = installed(entries)
@@ -85,6 +87,20 @@ func startedUnits(entries []Entry) bool {
 	return slices.ContainsFunc(entries, func(e Entry) bool {
 		return e.Before != nil && e.Before.Kind == step.TouchUnit && e.Before.Name != templates.StandbyTimer
 	})
+}
+
+func (a *Agent) restoreProtections(ctx context.Context, entries []Entry) error {
+	begun := func(s step.Step) bool {
+		return slices.ContainsFunc(entries, func(e Entry) bool { return e.Step == s.String() })
+	}
+	var errs []error
+	if begun(step.Firewall{}) {
+		errs = append(errs, step.CloseFirewalls(ctx, a.Host))
+	}
+	if begun(step.PolicyModule{}) {
+		errs = append(errs, step.RemovePolicyModule(ctx, a.Host))
+	}
+	return errors.Join(errs...)
 }
 
 func (a *Agent) stopUnits(ctx context.Context, entries []Entry) error {

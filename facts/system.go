@@ -4,15 +4,109 @@ package facts
 
 import (
 	"context"
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/muster-project/muster/plan/step"
 )
 
-// System is what differs between distributions.
-type System struct{}
+// System is what differs between distributions. A version that is not known is the zero value.
+type System struct {
+	// Like are the ID of os-release(5) and those of related systems, the closest first.
+	Like    []string `json:",omitempty"`
+	Systemd int      `json:",omitempty"`
+	Nft     string   `json:",omitempty"` // as 1.0.2
+	// NoModules are those of Modules that the kernel does not have, and Denied those that it may not load.
+	NoModules, Denied []string `json:",omitempty"`
+	// BootSwap is what switches swap on at boot.
+	BootSwap []string `json:",omitempty"`
+	// Firewalls are step.UFW and step.Firewalld, as far as they run or start at boot.
+	Firewalls []string `json:",omitempty"`
+	// Managed reports whether muster has added rules to them. Opened is the sum of these rules,
+	// if they are all in place.
+	Managed bool   `json:",omitempty"`
+	Opened  string `json:",omitempty"`
+	// SELinux reports whether a policy is loaded, which may be permissive; ContainerTypes whether it
+	// has those of container-selinux; and Confined whether pods get them.
+	SELinux, ContainerTypes, Confined bool `json:",omitempty"`
+	// NoParser reports whether AppArmor is on, and containerd cannot load its profile.
+	NoParser bool `json:",omitempty"`
+}
 
-func (g gatherer) system(context.Context) {}
+func (g gatherer) system(ctx context.Context) {
+	s := &g.facts.System
+	release := g.read("/etc/os-release")
+	s.Like = strings.Fields(assigned(release, "ID") + " " + assigned(release, "ID_LIKE"))
+	s.Systemd, _ = strconv.Atoi(g.version(ctx, "systemctl"))
+	s.Nft = g.version(ctx, "nft")
+	s.BootSwap = g.bootSwap()
+	s.SELinux = step.SELinuxEnabled(g.host)
+	s.ContainerTypes = s.SELinux && g.validContext("system_u:object_r:"+step.RuntimeType+":s0")
+	s.Confined = g.exists(step.PolicyModulePath)
+	// containerd's internal/cri/server, hostSupportsApparmor.
+	s.NoParser = strings.HasPrefix(g.read("/sys/module/apparmor/parameters/enabled"), "Y") && !g.exists("/sbin/apparmor_parser")
+	if err := g.managedFirewall(ctx); err != nil {
+		g.facts.Problems = append(g.facts.Problems, "state of the firewall: "+err.Error())
+	}
+}
+
+// assigned returns the value of a variable in lines of KEY=VALUE.
+func assigned(text, key string) string {
+	for line := range strings.Lines(text) {
+		if value, ok := strings.CutPrefix(strings.TrimSpace(line), key+"="); ok {
+			return strings.Trim(value, `"'`)
+		}
+	}
+	return ""
+}
+
+// versionNumber matches "systemd 247 (247.3-7)" and "nftables v1.0.2 (Lester Gooch)".
+var versionNumber = regexp.MustCompile(`^\S+ v?([0-9.]+)`)
+
+// version returns "" for a program that is missing, which other facts report.
+func (g gatherer) version(ctx context.Context, program string) string {
+	if !g.facts.Systemd || g.host.Exec == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, factTimeout)
+	defer cancel()
+	out, _ := g.host.Exec.Run(ctx, nil, program, "--version")
+	if m := versionNumber.FindSubmatch(out); m != nil {
+		return string(m[1])
+	}
+	return ""
+}
+
+// validContext asks the kernel whether its policy has a context, as security_check_context(3) does.
+func (g gatherer) validContext(context string) bool {
+	f, err := os.OpenFile(g.host.Path("/sys/fs/selinux/context"), os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = f.WriteString(context + "\x00")
+	return err == nil
+}
+
+func (g gatherer) managedFirewall(ctx context.Context) (err error) {
+	s := &g.facts.System
+	if s.Firewalls, err = step.Firewalls(ctx, g.host); err != nil {
+		return err
+	}
+	var recorded step.Firewall
+	if recorded, s.Managed, err = step.RecordedFirewall(g.host); err != nil || !s.Managed {
+		return err
+	}
+	done, err := recorded.Done(ctx, g.host)
+	if done {
+		s.Opened = recorded.Sum()
+	}
+	return err
+}
 
 func (g gatherer) programs() {
 	for _, p := range slices.Concat(Programs, ChoicePrograms) {
@@ -29,32 +123,4 @@ func (g gatherer) onPath(program string) bool {
 		}
 	}
 	return false
-}
-
-func (g gatherer) kernel() {
-	filesystems := g.read("/proc/filesystems")
-	modules := "/lib/modules/" + g.facts.Kernel
-	index := g.read(modules+"/modules.dep") + g.read(modules+"/modules.builtin")
-	has := func(module string) bool { return strings.Contains(index, "/"+module+".ko") }
-	g.facts.IPVS = g.exists("/proc/net/ip_vs") || has("ip_vs")
-	g.facts.Features["overlay"] = strings.Contains(filesystems, "overlay") || has("overlay")
-	g.facts.Features["bridge-nf"] = g.exists("/proc/sys/net/bridge/bridge-nf-call-iptables") || has("br_netfilter")
-	g.facts.Features["wireguard"] = g.exists("/sys/module/wireguard") || has("wireguard")
-	g.facts.Features["bpffs"] = g.isMount("/sys/fs/bpf")
-	g.facts.NoBPF = missingOptions(g.read("/boot/config-" + g.facts.Kernel))
-	g.facts.Features["seccomp"] = g.exists("/proc/sys/kernel/seccomp/actions_avail")
-	g.facts.Features["conntrack"] = g.exists("/proc/sys/net/netfilter/nf_conntrack_max") || has("nf_conntrack")
-}
-
-// bpfOptions are those of Cilium's system requirements that all its features need
-// (https://docs.cilium.io/en/stable/operations/system_requirements/).
-var bpfOptions = []string{
-	"CONFIG_BPF", "CONFIG_BPF_SYSCALL", "CONFIG_BPF_JIT", "CONFIG_CGROUP_BPF", "CONFIG_NET_CLS_BPF", "CONFIG_NET_CLS_ACT", "CONFIG_NET_SCH_INGRESS", "CONFIG_FIB_RULES",
-}
-
-// missingOptions reads the configuration of a kernel; an empty one is unknown.
-func missingOptions(config string) []string {
-	return slices.DeleteFunc(slices.Clone(bpfOptions), func(o string) bool {
-		return config == "" || strings.Contains("\n"+config, "\n"+o+"=")
-	})
 }

@@ -240,6 +240,11 @@ func (r *reader) network(v value, underlay *[]rangeText) Network {
 		"encapsulation": func(v value) { n.Encapsulation = r.encapsulation(v) },
 		"proxy":         r.choice(&n.Proxy, "a service proxy", MusterProxy, KubeProxy, NoProxy),
 		"kubeProxyMode": r.choice(&n.KubeProxyMode, "a mode of kube-proxy", KubeProxyModes()...),
+		"openFirewall": func(v value) {
+			if open, ok := r.boolean(v); ok {
+				n.OpenFirewall = &open
+			}
+		},
 	})
 	return n
 }

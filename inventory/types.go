@@ -88,6 +88,9 @@ type Network struct {
 	Proxy string
 	// KubeProxyMode is one of KubeProxyModes if Proxy is KubeProxy, and empty otherwise.
 	KubeProxyMode string
+	// OpenFirewall selects whether muster adds its rules to ufw and firewalld. nil does so on the
+	// hosts on which they were active at the install.
+	OpenFirewall *bool
 }
 
 // Contains reports whether a running cluster with other networks of pods can continue with n.Pods:

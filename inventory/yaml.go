@@ -64,6 +64,7 @@ type normalNetwork struct {
 	Encapsulation string          `yaml:"encapsulation,omitempty"`
 	Proxy         string          `yaml:"proxy"`
 	KubeProxyMode string          `yaml:"kubeProxyMode,omitempty"`
+	OpenFirewall  *bool           `yaml:"openFirewall,omitempty"`
 }
 
 type normalAPI struct {
@@ -212,7 +213,7 @@ func (n Network) normal() normalNetwork {
 	}
 	return normalNetwork{
 		Manifests: manifests, NodeMask: n.NodeMask,
-		Pods: texts(n.Pods), Services: texts(n.Services), Domain: n.Domain, CNI: n.CNI, Backend: n.Backend, Encapsulation: n.Encapsulation,
+		Pods: texts(n.Pods), Services: texts(n.Services), Domain: n.Domain, CNI: n.CNI, Backend: n.Backend, Encapsulation: n.Encapsulation, OpenFirewall: n.OpenFirewall,
 		Proxy: n.Proxy, KubeProxyMode: n.KubeProxyMode, Underlay: n.Underlay.normal(),
 	}
 }

@@ -266,6 +266,9 @@ spec:
       securityContext:
         runAsUser: 0
         runAsGroup: 0
+        # SELinux lets no other type use the host's files.
+        seLinuxOptions:
+          type: spc_t
         seccompProfile:
           type: RuntimeDefault
       containers:

@@ -484,6 +484,9 @@ spec:
       - operator: Exists
       # Of the host's files it can read those that every user can.
       securityContext:
+        # SELinux lets no other type use the host's files.
+        seLinuxOptions:
+          type: spc_t
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532

@@ -66,6 +66,9 @@ spec:
       tolerations:
       - operator: Exists
       securityContext:
+        # SELinux lets no other type use the host's files.
+        seLinuxOptions:
+          type: spc_t
         seccompProfile:
           type: RuntimeDefault
       containers:

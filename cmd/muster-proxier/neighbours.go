@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"os"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -39,9 +41,24 @@ type conflictWatcher struct {
 func newConflictWatcher(o options, log *slog.Logger) *conflictWatcher {
 	return &conflictWatcher{
 		log: log, integrate: o.integrate, calico: o.calico, every: neighbourTick,
-		look: neighbours.Look, ensure: neighbours.Integration.Ensure, device: neighbours.EnsureDevice,
+		look: look, ensure: neighbours.Integration.Ensure, device: neighbours.EnsureDevice,
 	}
 }
+
+// installerRules exists on a host whose ufw or firewalld has the rules of muster's installer.
+const installerRules = "/etc/muster/firewall.json"
+
+// look returns the findings, without those of a firewall that the installer has opened.
+func look() ([]neighbours.Finding, error) {
+	all, err := neighbours.Look()
+	if _, missing := os.Stat(installerRules); missing != nil {
+		return all, err
+	}
+	return slices.DeleteFunc(all, func(f neighbours.Finding) bool { return ofFrontend.MatchString(f.Where) }), err
+}
+
+// ofFrontend matches the chains of ufw and firewalld.
+var ofFrontend = regexp.MustCompile(`table (ip6? filter|inet firewalld)$`)
 
 // run checks periodically until ctx ends.
 func (n *conflictWatcher) run(ctx context.Context, p *parts) {

@@ -25,7 +25,7 @@ func newPortsCommand(s streams) *cobra.Command {
 		Use:   "ports [HOST]",
 		Short: "List the ports that firewalls have to leave open",
 		Long: "List the ports that firewalls have to leave open, from which hosts to which, by the inventory. No host is contacted; `muster check` tries the ports.\n\n" +
-			"The formats nftables and firewalld are rules for the firewall of one HOST: lines for the chains of nft, and a script that writes policies of firewalld and loads them.",
+			"The formats nftables, firewalld and ufw are rules for the firewall of one HOST: lines for the chains of nft, and scripts for the other two. `muster init` adds the rules to ufw and firewalld by itself.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, hosts []string) error {
 			rules := hostFirewalls[output]
@@ -33,7 +33,7 @@ func newPortsCommand(s streams) *cobra.Command {
 			case rules != nil && len(hosts) == 0:
 				return fmt.Errorf("the rules for %s depend on the host: write `muster ports HOST -o %[1]s`", output)
 			case rules == nil && len(hosts) > 0:
-				return fmt.Errorf("the list of ports is for the whole cluster: omit %s, or add -o nftables or -o firewalld", hosts[0])
+				return fmt.Errorf("the list of ports is for the whole cluster: omit %s, or add -o nftables, -o firewalld or -o ufw", hosts[0])
 			}
 			inv, _, err := readInventoryText(flags.file)
 			if err != nil {
@@ -57,7 +57,7 @@ func newPortsCommand(s streams) *cobra.Command {
 }
 
 // hostFirewalls are the formats of rules for the firewall of one host.
-var hostFirewalls = map[string]func(inventory.Inventory, inventory.Host) string{"firewalld": cluster.Firewalld, "nftables": cluster.Nftables}
+var hostFirewalls = map[string]func(inventory.Inventory, inventory.Host) string{"firewalld": cluster.Firewalld, "nftables": cluster.Nftables, "ufw": cluster.UFW}
 
 // printPorts prints the rules, and the hosts of each group.
 func printPorts(out io.Writer, p cluster.Ports) error {

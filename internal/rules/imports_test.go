@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "cmd/muster-proxier", "cmd/containerd-shim-muster-v2", "deploy", "release"},
 	{"bundle/build", "plan/step", "lab", "cmd/muster-etcd", "balancer", "underlay"},
 	{"diagnose", "internal/prerequisites", "services", "plan/history"},
-	{"facts", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
+	{"facts", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
 	{"phases", "cmd/muster-node"},
 	{"pool", "upgrade"},

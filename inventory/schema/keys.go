@@ -152,6 +152,7 @@ func networkSections() map[string][]Key {
 			{"encapsulation", word(inventory.CrossSubnet, inventory.Always), inventory.CrossSubnet, "which of them are encapsulated; always for clouds that drop addresses of pods"},
 			{"proxy", word(inventory.MusterProxy, inventory.KubeProxy, inventory.NoProxy), inventory.MusterProxy, "what carries Services"},
 			{"kubeProxyMode", word(inventory.KubeProxyModes()...), inventory.NFTables, "mode of kube-proxy"},
+			{"openFirewall", one(Boolean), "", "whether muster adds its rules to ufw and firewalld; without the key, where they were active at the install"},
 		},
 		"network.underlay": {
 			{"addresses", list(one(Text)), "", "ranges of unused addresses, such as 10.0.0.100-10.0.0.199; required"},

@@ -97,7 +97,7 @@ func Join(c phases.Cluster, p plan.Plan, hosts []string) plan.Plan {
 		f, asked := c.Facts[host]
 		return named(host) || !asked || f.Cluster != ""
 	}
-	return p.Only(withImages(p, takesPart, func(t plan.Task) bool {
+	joined := p.Only(withImages(p, takesPart, func(t plan.Task) bool {
 		_, asked := c.Facts[t.Host]
 		renews := t.Phase == renewal.Phase{}.Name() && named(t.Host)
 		// A control plane that does not answer gets its copy later.
@@ -108,6 +108,15 @@ func Join(c phases.Cluster, p plan.Plan, hosts []string) plan.Plan {
 		certifies := t.ID() == cert.Task(t.Host) && together[controlplane.Phase{}.Name()] && c.OwnEvents() && h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
 		return takesPart(t.Host) && (named(t.About()) || shares || renews || copies || certifies)
 	}))
+	// The firewalls of the others accept the addresses of the new hosts.
+	for _, t := range p.Tasks {
+		if t.ID() == preflight.Task(t.Host) && len(hosts) > 0 && !named(t.Host) && takesPart(t.Host) {
+			if rules, ok := preflight.OnlyFirewall(t); ok {
+				joined.Tasks = append(joined.Tasks, rules)
+			}
+		}
+	}
+	return joined
 }
 
 // withImages narrows a choice of tasks: CoreDNS and an add-on stay as they are unless all of their

@@ -64,7 +64,7 @@ func Steps() step.List {
 		step.List{
 			step.Unmount{Below: left.Mounts},
 			step.RemoveNetwork{Links: left.Links, Tables: left.Tables, Subnets: templates.FlannelSubnetEnv},
-			step.ReplayJournal{}, step.StartFormerUnits{}, step.Compare{}, step.RemoveMuster{},
+			step.RestoreProtections{}, step.ReplayJournal{}, step.StartFormerUnits{}, step.Compare{}, step.RemoveMuster{},
 		},
 	)
 }

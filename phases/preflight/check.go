@@ -4,9 +4,11 @@ package preflight
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/ports"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -38,7 +40,8 @@ type subject struct {
 	namesakes []string  // hosts that have its host name
 	twins     []machine // which other hosts have its machine-id
 	// skew is how far the host's clock is from the median of all clocks.
-	skew time.Duration
+	skew  time.Duration
+	rules func() ports.Hosts // of the firewalls
 }
 
 // check is one check of a host. judge returns what was measured, or "" if the host passes.
@@ -58,12 +61,13 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 	inv = inv.Indexed()
 	names := hostNames(inv, all)
 	median, same := MedianOffset(all), machines(inv, all)
+	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(inv) })
 	for _, h := range inv.Hosts {
 		f, ok := all[h.Name]
 		if !ok {
 			continue
 		}
-		s := subject{inventory: inv, mark: Mark(inv, h), host: h, facts: f, twins: same[f.Machine], namesakes: without(names[f.Hostname], h.Name), skew: f.Offset - median}
+		s := subject{inventory: inv, mark: Mark(inv, h), host: h, facts: f, twins: same[f.Machine], namesakes: without(names[f.Hostname], h.Name), skew: f.Offset - median, rules: rules}
 		for _, c := range checks {
 			measured := c.judge(s)
 			if measured == "" {
@@ -73,7 +77,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 			if slices.Contains(demote, c.name) {
 				severity = Warning
 			}
-			findings = append(findings, Finding{h.Name, c.name, severity, measured, c.wanted, c.remedy})
+			findings = append(findings, Finding{h.Name, c.name, severity, measured, c.wanted, c.remedyFor(s)})
 		}
 	}
 	return findings

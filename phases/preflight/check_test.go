@@ -164,7 +164,26 @@ var tried = []struct {
 	{"sysctl", worker, func(f *facts.Facts) {
 		f.Sysctls = []facts.Setting{{File: "/etc/sysctl.d/99-cis.conf", Key: "net.ipv4.ip_forward", Value: "0"}, {File: "/etc/sysctl.conf", Key: "kernel.panic", Value: "10"}}
 	}, "net.ipv4.ip_forward = 0 in /etc/sysctl.d/99-cis.conf, needed is 1"},
-	{"selinux", worker, func(f *facts.Facts) { f.SELinux = true }, "enforcing"},
+	{"selinux", worker, func(f *facts.Facts) { f.SELinux = true }, "pods are not confined: the policy has no types of container-selinux"},
+	{"selinux", worker, func(f *facts.Facts) { f.SELinux, f.System.ContainerTypes = true, true }, ""},
+	{"selinux", worker, func(f *facts.Facts) { f.SELinux, f.System.ContainerTypes, f.Cluster = true, true, "demo" }, "pods are not confined: the host joined without the types for containers"},
+	{"apparmor", worker, func(f *facts.Facts) { f.System.NoParser = true }, "pods are not confined: missing apparmor_parser"},
+	{"systemd-version", etcd, func(f *facts.Facts) { f.System.Systemd = 239 }, "systemd 239"},
+	{"systemd-version", etcd, func(f *facts.Facts) { f.System.Systemd = 247 }, ""},
+	{"nft-version", worker, func(f *facts.Facts) { f.System.Nft = "0.9.8" }, "nft 0.9.8"},
+	{"nft-version", worker, func(f *facts.Facts) { f.System.Nft = "1.0.1" }, ""},
+	{"kernel-modules", worker, func(f *facts.Facts) { f.System.NoModules = []string{"veth"} }, "missing veth"},
+	{"kernel-modules", etcd, func(f *facts.Facts) { f.System.NoModules = []string{"veth"} }, ""},
+	{"denied-modules", worker, func(f *facts.Facts) { f.System.Denied = []string{"overlay"} }, "may not be loaded: overlay"},
+	{"swap", worker, func(f *facts.Facts) { f.System.BootSwap = []string{"dev-zram0.swap"} }, "swap after the next boot: dev-zram0.swap"},
+	{"firewall", worker, func(f *facts.Facts) { f.System.Firewalls, f.Cluster = []string{"firewalld"}, "demo" }, "muster adds no rules to firewalld"},
+	{"firewall", worker, func(f *facts.Facts) {
+		f.System.Firewalls, f.Firewall.Drops = []string{"ufw"}, []string{"ip filter FORWARD", "ip6 filter FORWARD"}
+	}, ""},
+	{"forwarding", worker, func(f *facts.Facts) {
+		f.Firewall.Drops = []string{"ip filter FORWARD", "ip6 filter FORWARD"}
+		f.Firewall.Accepts = map[string][]netip.Prefix{"ip filter FORWARD": {netip.MustParsePrefix("10.0.0.0/8")}}
+	}, ""},
 	{"address", worker, func(f *facts.Facts) { f.Addresses = []string{"127.0.0.1", "192.0.2.11"} }, "192.0.2.1 is none of 127.0.0.1, 192.0.2.11"},
 	{"cgroup-v2", worker, func(f *facts.Facts) { f.CgroupV2 = false }, "cgroup v1"},
 	{"cgroup-controllers", worker, func(f *facts.Facts) { f.Cgroups = []string{"cpu", "io"} }, "missing memory, pids"},

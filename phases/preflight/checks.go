@@ -39,6 +39,8 @@ const maxSkew = 5 * time.Second
 var checks = []check{
 	{"systemd", Error, func(s subject) string { return unless(s.facts.Systemd, "systemd does not run") },
 		"systemd as PID 1", "use a distribution with systemd"},
+	{"systemd-version", Error, oldSystemd,
+		"systemd 247 or newer", "upgrade the system: Ubuntu 22.04, RHEL 9, Debian 12 and their successors have it"},
 	{"arch", Error, func(s subject) string {
 		return unless(slices.Contains(bundle.Architectures(), s.facts.Arch), s.facts.Arch)
 	},
@@ -67,10 +69,12 @@ var checks = []check{
 	{"firewall-leftovers", Warning, func(s subject) string { return join("chains", leftChains(s)) },
 		"no rules of another pod network or service proxy",
 		"uninstall the program that created them, and reboot; muster's service proxy deletes those of kube-proxy"},
-	{"forwarding", Warning, func(s subject) string {
-		return unless(!s.host.IsNode(), join("policy drop:", s.facts.Firewall.Drops))
-	}, "a firewall that accepts the pods' traffic",
-		"accept the pods' network in these chains (ufw: DEFAULT_FORWARD_POLICY=\"ACCEPT\" in /etc/default/ufw); otherwise pods reach no address outside their host"},
+	{"firewall", Warning, unmanagedFirewall,
+		"muster's rules in ufw or firewalld",
+		"set network: {openFirewall: true}. To keep the rules yourself, set it to false, and add those of `muster ports HOST -o ufw` or `-o firewalld`: without them pods reach no Service"},
+	{"forwarding", Warning, dropsPods,
+		"a firewall that accepts the pods' traffic",
+		"add the rules of `muster ports HOST -o nftables` or `-o ufw` to these chains; otherwise pods reach no address outside their host"},
 	{"same-name", Warning, func(s subject) string { return join(s.facts.Hostname+" is also the name of", s.namesakes) },
 		"a different host name on each host", "run hostnamectl set-hostname: the cluster uses the inventory's names, but logs and DHCP use the host name"},
 	{"same-machine", Error, twins,
@@ -96,9 +100,9 @@ var checks = []check{
 		"no route to a larger network around the cluster's", "if machines in that network have addresses of the cluster's networks, choose others (network: pods, services)"},
 	{"name-servers", Error, loops,
 		"name servers that pods can reach", "write the upstream servers into /etc/resolv.conf; or configure the host's own server to listen on the host's address, and write that instead of the loopback address"},
-	{"ports-between-hosts", Error, func(s subject) string { return blocked(s, false) },
+	{"ports-between-hosts", Error, func(s subject) string { return openBlocked(s, false) },
 		"the cluster's ports open from host to host", "open them in the firewalls of the hosts and between them"},
-	{"packets-between-hosts", Warning, func(s subject) string { return blocked(s, true) },
+	{"packets-between-hosts", Warning, func(s subject) string { return openBlocked(s, true) },
 		"packets as large as the interface's MTU from host to host, and the pod network's port open, also between hosts of one network segment, which do not use it yet",
 		"if a port does not answer, open it before hosts of other segments join; if only small packets arrive, lower the interface's MTU to their size, as larger ones are lost without an error"},
 	{"proxies", Warning, func(s subject) string { return proxied(s, false) },
@@ -113,6 +117,10 @@ var checks = []check{
 		"the controllers cpu, memory and pids", "enable them in the kernel; memory may need cgroup_enable=memory on its command line"},
 	{"kernel-features", Error, missingFeatures,
 		"overlay, bridge-nf, seccomp, conntrack", "install a kernel that has them, such as the distribution's standard one"},
+	{"kernel-modules", Error, missingModules,
+		"the kernel's modules for the pod network: bridge, veth, vxlan, dummy, and those of nftables, NAT and IPVS", "install a kernel that has them, such as the distribution's standard one"},
+	{"denied-modules", Error, func(s subject) string { return join("may not be loaded:", needed(s, s.facts.System.Denied)) },
+		"permission to load these modules", "remove their `install` lines from /etc/modprobe.d; with kernel.modules_disabled, list them in /etc/modules-load.d and reboot"},
 	{"ipvs", Error, func(s subject) string {
 		return unless(!s.host.IsNode() || !s.inventory.Network.UsesIPVS() || s.facts.IPVS, "the kernel has no ip_vs")
 	},
@@ -125,11 +133,10 @@ var checks = []check{
 		"with another pod network: the eBPF features of the kernel and a mounted /sys/fs/bpf, which Cilium and Calico's eBPF data plane need", "install the distribution's standard kernel, Linux 5.10 or newer, and run: mount -t bpf bpf /sys/fs/bpf. Other networks may not need them"},
 	{"programs", Error, func(s subject) string { return join("missing", missingPrograms(s)) },
 		strings.Join(facts.Programs, ", "), "install the packages nftables, iptables, passwd, mount, kmod"},
-	{"swap", Error, func(s subject) string {
-		allowed := s.inventory.Settings.KubeletOf(s.host)["failSwapOn"] == false
-		return unless(s.facts.SwapMiB == 0 || allowed, fmt.Sprintf("%d MiB of swap", s.facts.SwapMiB))
-	},
-		"no swap", "swapoff -a, and remove it from /etc/fstab; or set kubelet: {failSwapOn: false} in the inventory"},
+	{"nft-version", Error, oldNft,
+		"nft " + minNft + " or newer", "upgrade the system: Ubuntu 22.04, an updated RHEL 9, Debian 12 and their successors have it"},
+	{"swap", Error, swap,
+		"no swap, also after a boot", "run swapoff -a, remove swap from /etc/fstab, and `systemctl mask` its other units; or keep it, and set kubelet: {failSwapOn: false} in the inventory"},
 	{"memory", Error, littleMemory,
 		"1200 MiB on control-plane hosts, 700 MiB on workers", "give the host more memory"},
 	{"size", Warning, tooSmall,
@@ -148,8 +155,11 @@ var checks = []check{
 	}, "executable programs in pods' volumes", "mount it without noexec if pods need it"},
 	{"sysctl", Warning, contradictions,
 		"no file with kernel settings that contradict muster's", "remove these lines: if a program applies them, pods lose their network until muster restores its settings"},
-	{"selinux", Warning, func(s subject) string { return unless(!s.facts.SELinux, "enforcing") },
-		"SELinux permissive or off", "muster sets no SELinux labels: if access is denied to a program (`ausearch -m avc`), set SELINUX=permissive in /etc/selinux/config"},
+	{"selinux", Warning, unconfined,
+		"with SELinux: a policy that confines containers", "before the host joins, run: dnf install container-selinux. Debian's policy has no such package"},
+	{"apparmor", Warning, func(s subject) string {
+		return unless(!s.host.IsNode() || !s.facts.System.NoParser, "pods are not confined: missing apparmor_parser")
+	}, "with AppArmor: apparmor_parser, which loads the profile for containers", "install the package apparmor"},
 	{"ports", Error, takenPorts,
 		"the ports of the cluster's programs free", "stop the programs that listen there, which ss -ltnp shows"},
 	{"ingress-ports", Warning, hiddenPorts,

@@ -3,11 +3,16 @@
 // Package preflight checks hosts before an install changes them, and marks them as the
 // cluster's.
 //
-// On hosts it owns /opt/muster and /etc/muster.
+// On hosts it owns /opt/muster and /etc/muster, its rules in ufw and firewalld, and its
+// module of the SELinux policy.
 package preflight
 
 import (
+	"slices"
+	"sync"
+
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/ports"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -24,17 +29,41 @@ func (Phase) Name() string { return "preflight" }
 func (Phase) About() string { return "check that hosts can carry a cluster, and claim them for it" }
 
 // Plan writes the cluster's mark on each host. Check refuses hosts with the mark of
-// another cluster.
+// another cluster. What is decided by whether a host is new comes before the mark, so that the
+// run after an interrupted one decides the same.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	var tasks []plan.Task
+	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(c.Inventory) })
 	for _, h := range c.Hosts {
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: step.List{
-			step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true},
+		f := c.Facts[h.Name]
+		steps := step.List{step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true}}
+		if managesFirewall(c.Inventory, f) {
+			steps = append(steps, step.Firewall{Rules: rules().Added(h), Own: h.Addresses(), Keep: len(c.Unlisted) > 0})
+		}
+		if Confines(f) {
+			steps = append(steps, step.PolicyModule{})
+		}
+		steps = append(steps,
 			step.File{Path: facts.ClusterFile, Mode: 0o644, Data: Mark(c.Inventory, h)},
 			step.Directory{Path: templates.BinDir, Mode: 0o755},
-		}})
+			step.Searchable{Dir: programsDir},
+		)
+		if f.System.SELinux {
+			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.ConfigDir, templates.KubernetesDir}})
+		}
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: steps})
 	}
 	return tasks, nil
+}
+
+// programsDir has templates.BinDir and templates.ReleasesDir.
+const programsDir = "/opt/muster"
+
+// OnlyFirewall returns a task of this phase without the steps that are about its own host alone. ok is
+// false if no step is left.
+func OnlyFirewall(t plan.Task) (_ plan.Task, ok bool) {
+	t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Firewall); return !is })
+	return t, len(t.Steps) > 0
 }
 
 // Task returns the ID of the task that marks a host.

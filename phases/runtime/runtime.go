@@ -108,7 +108,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	own := c.Shim != inventory.Runc
-	config := templates.ContainerdConfig{SandboxImage: pause.Ref, Runc: !own}
+	config := templates.ContainerdConfig{SandboxImage: pause.Ref, Runc: !own, SELinux: preflight.Confines(c.Facts[h.Name])}
 	if c.Network.CNI == inventory.CustomCNI {
 		config.CNIConfDir = templates.CustomCNIConfDir
 	}

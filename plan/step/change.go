@@ -68,6 +68,8 @@ func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
 		return fileChanges(ctx, h, s.note(), nil)
 	case Directory:
 		return s.changes(h)
+	case Firewall:
+		return s.changes(h)
 	case Registries:
 		return s.changes(ctx, h)
 	case Sysctl:

@@ -93,6 +93,12 @@ type RemoveNetwork struct {
 
 func (RemoveNetwork) String() string { return "remove pod network" }
 
+// RestoreProtections removes what muster has added to the host's firewall and to its SELinux
+// policy.
+type RestoreProtections struct{ undo }
+
+func (RestoreProtections) String() string { return "remove firewall rules and SELinux module" }
+
 // ReplayJournal restores files, settings and users, the latest change first.
 type ReplayJournal struct {
 	undo

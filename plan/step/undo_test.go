@@ -15,6 +15,7 @@ func undoSamples() []sample {
 		"reset-command":      step.CleanUp{Argv: []string{"/opt/muster/bin/muster-proxier", "--cleanup"}},
 		"reset-mounts":       step.Unmount{Below: []string{"/run/containerd/"}},
 		"reset-network":      step.RemoveNetwork{Links: []string{"cni0"}, Tables: []string{"inet muster-pods"}, Subnets: "/run/flannel/subnet.env"},
+		"reset-protections":  step.RestoreProtections{},
 		"reset-journal":      step.ReplayJournal{},
 		"reset-former-units": step.StartFormerUnits{},
 		"reset-compare":      step.Compare{},

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ports
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/muster-project/muster/internal/firewall"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/services"
+)
+
+// Hosts has the rules for the firewalls of a cluster's hosts.
+type Hosts struct {
+	inv      inventory.Inventory
+	openings []indexed
+}
+
+// indexed is an Opening in a form that is quick to read for each of a thousand hosts.
+type indexed struct {
+	accept firewall.Accept
+	from   []netip.Addr // none is all
+	to     map[string]bool
+}
+
+// OfHosts returns the rules for the hosts of a cluster.
+func OfHosts(inv inventory.Inventory) Hosts {
+	all := Hosts{inv: inv}
+	for _, o := range Openings(inv) {
+		if o.Network == "any" {
+			continue
+		}
+		to := make(map[string]bool)
+		for _, h := range o.To.Hosts {
+			to[h.Name] = true
+		}
+		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, o.From.Addresses(), to})
+	}
+	return all
+}
+
+// All returns everything that a host has to accept, with a prefix for each other host.
+func (all Hosts) All(host inventory.Host) firewall.Rules {
+	return all.rules(host, func(from []netip.Addr) (each []netip.Prefix) {
+		for _, a := range from {
+			each = append(each, netip.PrefixFrom(a, a.BitLen()))
+		}
+		return each
+	})
+}
+
+// Added returns the rules that muster adds to ufw or firewalld. SSH is not among them: it works
+// already, and may be restricted to some clients.
+func (all Hosts) Added(host inventory.Host) firewall.Rules {
+	r := all.rules(host, func(from []netip.Addr) []netip.Prefix {
+		slices.SortFunc(from, netip.Addr.Compare)
+		return firewall.Merge(from)
+	})
+	open := slices.DeleteFunc(slices.Clone(r.Input), func(a firewall.Accept) bool { return len(a.From) > 0 || a.Ports == "" })
+	r.Input = slices.DeleteFunc(r.Input, func(a firewall.Accept) bool {
+		covered := slices.ContainsFunc(open, func(o firewall.Accept) bool { return o.Network == a.Network && o.Ports == a.Ports })
+		return a.For == forSSH || len(a.From) > 0 && covered
+	})
+	if len(all.inv.API.VIP) == 0 || !host.Has(inventory.ControlPlane) {
+		return r
+	}
+	for _, a := range (Group{Hosts: all.inv.WithRole(inventory.ControlPlane)}).Addresses() {
+		if !slices.Contains(host.Addresses(), a) {
+			r.Forward = append(r.Forward, firewall.Accept{
+				To: netip.PrefixFrom(a, a.BitLen()), Network: "tcp", Ports: strconv.Itoa(services.APIPort), For: "api.vip, while the API server restarts",
+			})
+		}
+	}
+	return r
+}
+
+func (all Hosts) rules(host inventory.Host, prefixes func([]netip.Addr) []netip.Prefix) firewall.Rules {
+	var r firewall.Rules
+	own := host.Addresses()
+	for _, o := range all.openings {
+		if !o.to[host.Name] {
+			continue
+		}
+		if len(o.from) == 0 {
+			r.Input = append(r.Input, o.accept)
+			continue
+		}
+		for _, is4 := range []bool{true, false} {
+			others := slices.DeleteFunc(slices.Clone(o.from), func(a netip.Addr) bool { return a.Is4() != is4 || slices.Contains(own, a) })
+			if accept := o.accept; len(others) > 0 {
+				accept.From = prefixes(others)
+				r.Input = append(r.Input, accept)
+			}
+		}
+	}
+	if !host.IsNode() {
+		return r
+	}
+	for _, pods := range all.inv.Network.AllPods() {
+		r.Input = append(r.Input, firewall.Accept{From: []netip.Prefix{pods}, For: "pods"})
+		r.Forward = append(r.Forward, firewall.Accept{From: []netip.Prefix{pods}, For: "from pods"}, firewall.Accept{To: pods, For: "to pods"})
+	}
+	for _, cidr := range all.inv.Network.Services {
+		r.Input = append(r.Input, firewall.Accept{To: cidr, For: "Services"})
+	}
+	// IPVS receives packets as those for the host.
+	for _, pool := range all.inv.LoadBalancer.Addresses {
+		for _, p := range pool.Prefixes() {
+			r.Input = append(r.Input, firewall.Accept{To: p, For: "load balancer"})
+		}
+	}
+	return r
+}
