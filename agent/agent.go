@@ -63,6 +63,8 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return listen(ctx, r, w)
 	case protocol.OpReach:
 		return w.Value(reach(ctx, r))
+	case protocol.OpCapture, protocol.OpProbe:
+		return probe(ctx, r, w)
 	case protocol.OpShare, protocol.OpGrant, protocol.OpFetch:
 		return a.Peer.Handle(ctx, r, w)
 	case protocol.OpLock:

@@ -30,3 +30,6 @@ func (a *Agent) ReplayFrom(ctx context.Context, first int) error {
 
 // PodNetworks reads flannel's subnet file.
 var PodNetworks = podNetworks
+
+// SendProbes and CaptureProbes use the network namespace of their thread.
+var SendProbes, CaptureProbes = sendProbes, captureProbes

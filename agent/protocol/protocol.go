@@ -33,7 +33,7 @@ import (
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 19
+const Version = 20
 
 // Op names a call.
 type Op string
@@ -97,6 +97,7 @@ type Request struct {
 	Certificate *pki.Request             `json:",omitempty"`
 	Data        []byte                   `json:",omitempty"`
 	Ports       []Port                   `json:",omitempty"`
+	Probes      []Probe                  `json:",omitempty"`
 	Aims        *diagnose.Aims           `json:",omitempty"`
 	Service     *service.Aims            `json:",omitempty"`
 	Attempts    []connectivity.Attempt   `json:",omitempty"`

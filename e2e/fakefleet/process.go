@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/agent"
 	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/plan/step"
@@ -123,7 +124,13 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 		return h.listenOn(ctx, r.Ports, w)
 	case protocol.OpReach:
 		return w.Value(h.reach(r.Ports))
-	case protocol.OpPod, protocol.OpService, protocol.OpServeHost, protocol.OpMeasure, protocol.OpTry:
+	case protocol.OpCapture, protocol.OpProbe:
+		return errors.New("a fake host has no packet sockets")
+	case protocol.OpPod: // which the model has as an address only
+		return w.Value(diagnose.Pod{Addresses: []netip.Addr{h.Address}})
+	case protocol.OpPodReach:
+		return w.Value(diagnose.Reached{Pods: len(r.Aims.Pods), API: true, DNS: true})
+	case protocol.OpService, protocol.OpServeHost, protocol.OpMeasure, protocol.OpTry:
 		return errors.New("a fake host runs no pods")
 	case protocol.OpFacts:
 		r.Ports = nil // to which it would measure delays
