@@ -142,7 +142,7 @@ func (a *Agent) Apply(ctx context.Context, steps step.List, check bool, emit fun
 func (a *Agent) execute(ctx context.Context, steps step.List, done int, task *records.Task, emit func(any) error) error {
 	for i, s := range steps {
 		e := applier{agent: a, index: i, done: i < done, later: steps[i+1:], task: task, emit: emit}
-		err := e.one(ctx, s)
+		err := e.watched(ctx, s)
 		if err != nil {
 			return err
 		}

@@ -140,7 +140,7 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 		case facts.Facts:
 			return h.ownFacts(v), nil
 		case step.Event:
-			if r.Op == protocol.OpApply && !r.Check && !v.Restarts && v.State != step.Waiting && v.State != step.Failed {
+			if r.Op == protocol.OpApply && !r.Check && !v.Restarts && v.State != step.Waiting && v.State != step.Warning && v.State != step.Failed {
 				return v, h.at(ctx, v.Text, v.State != step.Started)
 			}
 		}

@@ -253,7 +253,7 @@ func (p *process) runMusterEtcd(_ context.Context, _ io.Reader, argv []string) (
 
 func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (string, error) {
 	switch argv[1] {
-	case "daemon-reload", "show-environment", "--version":
+	case "daemon-reload", "show-environment", "--version", "show": // of restarts, which the model lacks
 		return "", nil
 	case "restart":
 		return "", p.restart(ctx, argv[2:]...)

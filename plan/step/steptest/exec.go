@@ -50,7 +50,7 @@ func newExec(w *World) *Exec {
 	e := &Exec{world: w, Modules: map[string]string{}, Images: map[string]string{}, Pinned: map[string]bool{}, Journal: map[string]string{}}
 	e.Programs = map[string]Program{
 		"modprobe": e.modprobe, "useradd": e.useradd, "userdel": e.userdel,
-		"journalctl": e.journalctl, "/opt/muster/bin/ctr": e.ctr,
+		"systemctl": e.systemctl, "journalctl": e.journalctl, "/opt/muster/bin/ctr": e.ctr,
 	}
 	return e
 }
@@ -106,6 +106,15 @@ func (e *Exec) userdel(_ context.Context, _ io.Reader, argv []string) (string, e
 		return "", ExitError(6) // userdel(8): specified user doesn't exist
 	}
 	delete(e.world.Users.known, argv[1])
+	return "", nil
+}
+
+// systemctl knows `show`, with which the agent counts restarts during a slow step. There are none.
+func (e *Exec) systemctl(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	if argv[1] != "show" {
+		e.world.T.Errorf("systemctl does not know %q", argv)
+		return "", ExitError(1)
+	}
 	return "", nil
 }
 
