@@ -34,7 +34,7 @@ func fillDefaults(f *file) {
 		}
 	}
 	if n.Backend == VXLAN && n.CNI == Flannel {
-		n.Encapsulation = cmp.Or(n.Encapsulation, CrossSubnet)
+		n.Encapsulation, n.AutoEncapsulation = cmp.Or(n.Encapsulation, CrossSubnet), n.Encapsulation == ""
 	}
 	if n.Proxy = cmp.Or(n.Proxy, MusterProxy); n.Proxy == KubeProxy {
 		n.KubeProxyMode = cmp.Or(n.KubeProxyMode, NFTables)

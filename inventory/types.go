@@ -84,6 +84,9 @@ type Network struct {
 	// Encapsulation selects the packets between pods that are sent inside packets
 	// between hosts: CrossSubnet or Always. It is empty unless Backend is VXLAN.
 	Encapsulation string
+	// AutoEncapsulation is set if the file has no Encapsulation: it is CrossSubnet then, until package
+	// cluster finds that the network needs Always. The normal form has none either.
+	AutoEncapsulation bool
 	// Proxy selects what carries Services: MusterProxy, KubeProxy or NoProxy.
 	Proxy string
 	// KubeProxyMode is one of KubeProxyModes if Proxy is KubeProxy, and empty otherwise.

@@ -211,6 +211,9 @@ func (n Network) normal() normalNetwork {
 	for _, f := range n.Manifests {
 		manifests = append(manifests, f.Path)
 	}
+	if n.AutoEncapsulation {
+		n.Encapsulation = ""
+	}
 	return normalNetwork{
 		Manifests: manifests, NodeMask: n.NodeMask,
 		Pods: texts(n.Pods), Services: texts(n.Services), Domain: n.Domain, CNI: n.CNI, Backend: n.Backend, Encapsulation: n.Encapsulation, OpenFirewall: n.OpenFirewall,
