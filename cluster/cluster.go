@@ -8,7 +8,7 @@
 //	p, err := c.Plan(have, cluster.Converge{})
 //	report, err := c.Run(ctx, p, nil)
 //
-// Status returns how the cluster is.
+// TestPods tests whether the nodes work after that, and Status returns how the cluster is.
 package cluster
 
 import (
@@ -79,9 +79,11 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
 	}
 	defer c.Pool.Share(ctx, p)()
+	events, endWatch := watchEvents(ctx, c.nodeWarnings, events)
 	record := c.newRecord(p, events)
 	runner := plan.Runner{Agent: c.Pool.Recording(record.run), Events: record.event}
 	report, err := runner.Run(ctx, p)
+	endWatch(err)
 	c.endRecord(ctx, record, p, err)
 	return report, err
 }

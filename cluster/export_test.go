@@ -33,3 +33,12 @@ var BenchWith = benchNetwork
 
 // LastChange returns the runs that an Undo is about.
 var LastChange = lastChange
+
+// PodsWith is Cluster.TestPods with other connections than those of a pool.
+var PodsWith = testPods
+
+// WatchEvents is what Run adds to the events of a plan.
+var WatchEvents = watchEvents
+
+// NodeEvents are Warning Events by node.
+type NodeEvents = nodeEvents

@@ -68,7 +68,7 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 		}
 	}
 	indexed := *c
-	indexed.Inventory = c.Inventory.Indexed()
+	indexed.Inventory = s.encapsulated(c.Inventory).Indexed()
 	p, err := g.plan(&indexed, s)
 	if len(p.Tasks) > 0 {
 		p.Goal = goalName(c.Inventory, s, g, p)

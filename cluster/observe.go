@@ -43,6 +43,8 @@ type State struct {
 	// Tried are the connections that TryPorts tried, and Blocked those of them that
 	// nothing gets through.
 	Tried, Blocked []facts.Way
+	// DropsPods are the ways on which the network drops packets with the addresses of pods; see TryPodAddresses.
+	DropsPods []facts.Way
 
 	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see Assess.
 	Kubeadm *adopt.Objects
@@ -226,8 +228,10 @@ func (c *Cluster) TryPorts(ctx context.Context, s State, hosts ...string) (State
 	busy := func(name string) bool { return s.Facts[name].Cluster != "" || s.Facts[name].Kubeadm != nil }
 	var err error
 	s.Tried = c.ways(s, hosts)
-	s.Blocked, err = c.Pool.Blocked(ctx, s.Tried, busy)
-	return s, err
+	if s.Blocked, err = c.Pool.Blocked(ctx, s.Tried, busy); err != nil {
+		return s, err
+	}
+	return c.TryPodAddresses(ctx, s, hosts...)
 }
 
 func (c *Cluster) ways(s State, hosts []string) []facts.Way {
@@ -245,7 +249,9 @@ func (c *Cluster) Findings(s State, hosts, ignore []string) []preflight.Finding 
 		f.Blocked = append(slices.Clip(f.Blocked), w)
 		found[w.To] = f
 	}
-	return slices.DeleteFunc(preflight.Check(c.Inventory, found, ignore), func(f preflight.Finding) bool {
+	inv := s.encapsulated(c.Inventory)
+	s.addPodWays(inv, found)
+	return slices.DeleteFunc(preflight.Check(inv, found, ignore), func(f preflight.Finding) bool {
 		return !slices.Contains(hosts, f.Host) && !preflight.Between(f)
 	})
 }

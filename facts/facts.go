@@ -119,6 +119,11 @@ type Facts struct {
 	// Blocked are connections between this host and others that packets do not
 	// get through. Package pool sets it.
 	Blocked []Way
+	// DropsPods reports whether the network between this host and another one drops packets with the
+	// addresses of pods. Package cluster sets it.
+	DropsPods bool `json:",omitempty"`
+	// Encapsulates reports whether the host has EncapsulationFile.
+	Encapsulates bool `json:",omitempty"`
 }
 
 // Delays are what a heartbeat between members of etcd has to allow for. 0 is not known.

@@ -17,7 +17,11 @@ type Route struct {
 	Via    string `json:",omitempty"`
 }
 
+// EncapsulationFile exists on the hosts of a cluster for which muster has chosen `encapsulation: always`.
+const EncapsulationFile = "/etc/muster/encapsulation"
+
 func (g gatherer) network() {
+	g.facts.Encapsulates = g.exists(EncapsulationFile)
 	g.addresses()
 	ports := map[int]bool{}
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {

@@ -39,6 +39,7 @@ func TestInstallRepeatReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testPods(t, f)
 	written, err := f.Written(since)
 	if now := f.Counts(); err != nil || report.Changed > 0 || len(written) > 0 || now.Starts != before.Starts || now.APIWrites != before.APIWrites {
 		t.Errorf("the second run has changed %d steps and %q; counts %+v, before %+v: %v", report.Changed, written, now, before, err)
@@ -86,5 +87,18 @@ func TestTenthOfWorkersRestarts(t *testing.T) {
 	}
 	for _, line := range append(f.Violations(), f.Problems()...) {
 		t.Error(line)
+	}
+}
+
+// testPods is the end of `muster init`.
+func testPods(t *testing.T, f *fakefleet.Fleet) {
+	t.Helper()
+	c, err := f.Cluster(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Pool.Close()
+	if result, err := c.TestPods(t.Context(), cluster.State{}, cluster.PodTest{}); err != nil || len(result.Passed) != len(f.Machines) {
+		t.Errorf("pods: %+v, %v", result, err)
 	}
 }

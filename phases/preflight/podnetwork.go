@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // podNetwork finds what the backend of the pod network needs and the host does not have.
@@ -21,9 +22,33 @@ func podNetwork(s subject) string {
 	case inventory.WireGuard:
 		return unless(s.facts.Features["wireguard"], "the kernel has no wireguard")
 	case inventory.HostGateway:
+		if s.facts.DropsPods {
+			return podAddressesDropped + ", and host-gw never encapsulates them"
+		}
+		if s.facts.Encapsulates {
+			return "at the install " + facts.EncapsulationFile + " has recorded that " + podAddressesDropped + "; if it no longer does, delete that file"
+		}
 		return some(apart(s))
 	}
+	if n := s.inventory.Network; s.facts.DropsPods && n.AutoEncapsulation && n.Encapsulation != inventory.Always {
+		return podAddressesDropped + ", and the cluster was installed without encapsulation: " + encapsulate
+	}
 	return ""
+}
+
+const (
+	podAddressesDropped = "the network drops packets with pods' addresses"
+	encapsulate         = "write network: {encapsulation: always}, and run `muster apply`"
+)
+
+// withEncapsulation adds the record of an encapsulation that muster has chosen to the steps that mark a host. It
+// precedes the mark: the choice is not made again for a cluster that has a marked host.
+func withEncapsulation(n inventory.Network, steps step.List) step.List {
+	if !n.AutoEncapsulation || n.Encapsulation != inventory.Always {
+		return steps
+	}
+	mark := slices.IndexFunc(steps, func(s step.Step) bool { f, _ := s.(step.File); return f.Path == facts.ClusterFile })
+	return slices.Insert(steps, mark, step.Step(step.File{Path: facts.EncapsulationFile, Mode: 0o644, Data: inventory.Always + "\n"}))
 }
 
 // apart lists the other nodes that this host reaches only through a router.

@@ -51,7 +51,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if f.System.SELinux {
 			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.ConfigDir, templates.KubernetesDir}})
 		}
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: steps})
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: withEncapsulation(c.Network, steps)})
 	}
 	return tasks, nil
 }

@@ -6,10 +6,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/templates"
 )
 
 // neighbours is how many other hosts each host is tested with for services whose instances
@@ -35,6 +37,21 @@ func Ways(inv inventory.Inventory, names []string) []facts.Way {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b facts.Way) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	return slices.Compact(all)
+}
+
+// PodWays lists neighbours among the named nodes, between which the cluster would send packets with the addresses
+// of pods if no router is in between. The port is that of VXLAN, which firewalls of the network let through.
+func PodWays(inv inventory.Inventory, names []string) []facts.Way {
+	if inv.Network.Backend != inventory.HostGateway && inv.Network.Encapsulation != inventory.CrossSubnet {
+		return nil
+	}
+	nodes := slices.DeleteFunc(slices.Clone(inv.Hosts), func(h inventory.Host) bool { return !h.IsNode() || !slices.Contains(names, h.Name) })
+	var all []facts.Way
+	for _, w := range pairs(nodes, nodes, true) {
+		all = append(all, facts.Way{From: w.from.Name, To: w.to.Name, Port: templates.VXLANPort, Network: "udp", For: "pod network"})
+	}
+	slices.SortFunc(all, func(a, b facts.Way) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return slices.Compact(all)
 }
 
@@ -80,6 +97,15 @@ func blocked(s subject, spare bool) string {
 		}
 	}
 	return some(found)
+}
+
+// lostPackets finds what is lost between hosts and does not stop an install: the file may ask for no encapsulation.
+func lostPackets(s subject) string {
+	found := openBlocked(s, true)
+	if n := s.inventory.Network; s.facts.DropsPods && n.Encapsulation == inventory.CrossSubnet && !n.AutoEncapsulation {
+		return strings.TrimSuffix(podAddressesDropped+": "+encapsulate+"; "+found, "; ")
+	}
+	return found
 }
 
 func wayText(w facts.Way) string {
