@@ -143,6 +143,9 @@ When a step of ` + "`init`, `join` or `apply`" + ` is not done in time, muster f
 socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS) and shows the first broken link with that link's own evidence. Both speak of the
 faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one; this page is written by them.
 
+` + "`init` and `join`" + ` end with the same test of pods on their nodes, repeat it for up to three minutes, and fail with what it finds; the same command tests again.
+While a step waits, progress shows restarts of the units that it depends on and Warning Events of the nodes, and so does its error.
+
 For one Service that does not answer, run ` + "`muster diagnose service`" + ` ([its faults](troubleshooting-services.md)); for pods that stay Pending, and for pods,
 namespaces and volumes that are never deleted, ` + "`muster diagnose stuck`" + ` ([its faults](troubleshooting-stuck.md)).
 

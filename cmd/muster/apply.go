@@ -23,6 +23,8 @@ type runFlags struct {
 	clusterFlags
 	output string
 	yes    bool // does not ask before a host loses a role
+	// installs is set by init and join, which begin with the warnings of check and end with a test of pods.
+	installs bool
 	// verify returns why a state must not be changed; it may be nil.
 	verify func(have cluster.State, begun bool) error
 }
@@ -34,14 +36,14 @@ func (f *runFlags) add(cmd *cobra.Command) {
 }
 
 func newInitCommand(s streams) *cobra.Command {
-	var flags runFlags
+	flags := runFlags{installs: true}
 	var kube kubeconfigFlags
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Install the cluster of the inventory",
 
 		SuggestFor: []string{"create", "deploy", "install", "up"},
-		Long: "Checks the hosts, installs the cluster, waits until it answers, and adds it to your\n" +
+		Long: "Checks the hosts, installs the cluster, tests a pod on every node, and adds it to your\n" +
 			"kubeconfig. Cut off or failed, the same command goes on where it stopped.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -123,11 +125,11 @@ func addConverge(cmd *cobra.Command, goal *cluster.Converge) {
 const buffersStay = "Logs that were not delivered stay in the buffer of each node (/var/lib/muster-logs by default): delete its files there."
 
 func newJoinCommand(s streams) *cobra.Command {
-	var flags runFlags
+	flags := runFlags{installs: true}
 	cmd := &cobra.Command{
 		Use:   "join HOST...",
 		Short: "Add hosts of the inventory to the running cluster",
-		Long: "Installs the named hosts and has them join. Workers need nothing on other hosts but certificates that a control plane signs; " +
+		Long: "Installs the named hosts, has them join, and tests a pod on each. Workers need nothing on other hosts but certificates that a control plane signs; " +
 			"a new control plane or member of etcd is made known to the others.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, hosts []string) error {
@@ -185,7 +187,7 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 	if err != nil {
 		return untouched(err)
 	}
-	if err := s.announce(have, g); err != nil {
+	if err := errors.Join(s.printWarnings(have, g, flags), s.announce(have, g)); err != nil {
 		return err
 	}
 	var first plan.Report
@@ -219,6 +221,9 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 		err = printReport(s.streams, report, s.Pool.Transfers())
 	}
 	s.warnUnlisted(cluster.Unlisted(s.Inventory, have.Nodes, have.Members))
+	if flags.installs && err == nil {
+		err = s.testPods(ctx, have, hosts)
+	}
 	return errors.Join(err, cluster.LeftOut(p))
 }
 
@@ -238,7 +243,7 @@ func (s *session) upgradeEtcd(ctx context.Context, have cluster.State) (plan.Rep
 
 // announce prints what an upgrade does, and what it interrupts.
 func (s *session) announce(have cluster.State, g cluster.Goal) error {
-	for _, text := range []string{s.AnnounceSize(have, g), s.AnnounceEtcd(have, g)} {
+	for _, text := range []string{s.AnnounceEncapsulation(have), s.AnnounceSize(have, g), s.AnnounceEtcd(have, g)} {
 		if text != "" {
 			fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
 		}

@@ -88,6 +88,9 @@ func (s *session) check(ctx context.Context, hosts, ignore []string, output stri
 			return err
 		}
 	}
+	if text := s.AnnounceEncapsulation(have); text != "" {
+		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
+	}
 	answered := slices.DeleteFunc(slices.Clone(asked), func(name string) bool { return !slices.Contains(hosts, name) })
 	findings := s.Findings(have, hosts, ignore)
 	if err := report(s.out, output, len(answered), len(hosts), findings); err != nil {

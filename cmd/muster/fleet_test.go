@@ -213,10 +213,12 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 		if n.done["file "+facts.ClusterFile] {
 			f.Cluster = cmp.Or(n.cluster, "demo")
 		}
-		f.Time = time.Now()
+		f.Time, f.DropsPods, f.Encapsulates = time.Now(), false, n.done["file "+facts.EncapsulationFile]
 		return w.Value(f)
 	case protocol.OpListen:
 		return n.listen(ctx, r, w)
+	case protocol.OpCapture, protocol.OpProbe:
+		return n.probe(ctx, r, w)
 	case protocol.OpReach:
 		return w.Value(n.reach(r.Ports))
 	case protocol.OpApply:
@@ -228,7 +230,7 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 	case protocol.OpPod:
 		return w.Value(diagnose.Pod{Addresses: []netip.Addr{netip.MustParseAddr("10.244.0.7")}})
 	case protocol.OpPodReach:
-		return w.Value(diagnose.Reached{Pods: len(r.Aims.Pods), API: true, DNS: true})
+		return w.Value(n.podReaches(*r.Aims))
 	case protocol.OpTry:
 		return w.Value(n.try(r.Attempts))
 	case protocol.OpTestService:

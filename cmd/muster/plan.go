@@ -58,6 +58,11 @@ func (s *session) forecast(ctx context.Context, g cluster.Converge) (f cluster.F
 		return f, err
 	}
 	s.warnLeftOut(have)
+	if have.New(s.Names()) { // as apply does, whose plan depends on it
+		if have, err = s.TryPodAddresses(ctx, have, g.Hosts...); err != nil {
+			return f, err
+		}
+	}
 	if have, err = s.Assess(ctx, have, g); err != nil {
 		return f, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // progressLog has lines that stay and, on a terminal, a view of a state below them.
@@ -59,11 +60,13 @@ type runProgress struct {
 	progressLog
 	ctx   context.Context
 	state *runState
+	// warned are the warnings that have a line: several tasks of a host may report the same.
+	warned map[string]bool
 }
 
 // newProgress shows times since begun. ctx is that of the run.
 func newProgress(ctx context.Context, s streams, p plan.Plan, begun time.Time) *runProgress {
-	r := &runProgress{ctx: ctx, state: newRunState(p, begun)}
+	r := &runProgress{ctx: ctx, state: newRunState(p, begun), warned: map[string]bool{}}
 	r.show(s, begun, r.state)
 	return r
 }
@@ -106,6 +109,12 @@ func (r *runProgress) event(e plan.Event) {
 	many := len(r.state.hosts) > manyHosts
 	r.mu.Unlock()
 	switch {
+	case e.Kind == plan.StepReported && e.Step.State == step.Warning:
+		line := fmt.Sprintf("%-12s warning: %s", e.Task.Host, screen.Line(e.Step.Cause))
+		if !r.warned[line] && (!many || len(r.warned) < manyHosts) {
+			r.warned[line] = true
+			r.line(line)
+		}
 	case e.Kind != plan.TaskFinished || interrupted:
 	case e.Err != nil:
 		r.line(taskLine(e))
