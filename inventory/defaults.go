@@ -34,7 +34,9 @@ func fillDefaults(f *file) {
 		}
 	}
 	if n.Backend == VXLAN && n.CNI == Flannel {
-		n.Encapsulation, n.AutoEncapsulation = cmp.Or(n.Encapsulation, CrossSubnet), n.Encapsulation == ""
+		if cmp.Or(n.Encapsulation, Auto) == Auto {
+			n.Encapsulation, n.AutoEncapsulation = CrossSubnet, true
+		}
 	}
 	if n.Proxy = cmp.Or(n.Proxy, MusterProxy); n.Proxy == KubeProxy {
 		n.KubeProxyMode = cmp.Or(n.KubeProxyMode, NFTables)

@@ -105,8 +105,8 @@ func (r *reader) cni(v value) string {
 
 func (r *reader) encapsulation(v value) string {
 	s := r.text(v)
-	if s != "" && s != CrossSubnet && s != Always {
-		r.fault(v.path, "write "+CrossSubnet+" or "+Always, "%q is not an encapsulation mode", s)
+	if s != "" && s != Auto && s != CrossSubnet && s != Always {
+		r.fault(v.path, "write "+Auto+", "+CrossSubnet+" or "+Always, "%q is not an encapsulation mode", s)
 	}
 	return s
 }

@@ -84,8 +84,8 @@ type Network struct {
 	// Encapsulation selects the packets between pods that are sent inside packets
 	// between hosts: CrossSubnet or Always. It is empty unless Backend is VXLAN.
 	Encapsulation string
-	// AutoEncapsulation is set if the file has no Encapsulation: it is CrossSubnet then, until package
-	// cluster finds that the network needs Always. The normal form has none either.
+	// AutoEncapsulation is set if the file has Auto, or nothing: Encapsulation is CrossSubnet then, until package
+	// cluster finds that the network needs Always.
 	AutoEncapsulation bool
 	// Proxy selects what carries Services: MusterProxy, KubeProxy or NoProxy.
 	Proxy string
@@ -120,6 +120,7 @@ const (
 
 // Values of Network.Encapsulation.
 const (
+	Auto        = "auto"         // in the file alone; see Network.AutoEncapsulation
 	CrossSubnet = "cross-subnet" // packets to hosts on another network
 	Always      = "always"       // all packets, for networks that drop pod addresses
 )

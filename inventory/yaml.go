@@ -212,7 +212,7 @@ func (n Network) normal() normalNetwork {
 		manifests = append(manifests, f.Path)
 	}
 	if n.AutoEncapsulation {
-		n.Encapsulation = ""
+		n.Encapsulation = Auto
 	}
 	return normalNetwork{
 		Manifests: manifests, NodeMask: n.NodeMask,

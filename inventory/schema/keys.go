@@ -149,7 +149,7 @@ func networkSections() map[string][]Key {
 			{"underlay", section("network.underlay"), "", "addresses of the machines' network, for pods"},
 			{"manifests", list(one(Text)), "", "files with the objects of a custom pod network"},
 			{"backend", word(inventory.VXLAN, inventory.HostGateway, inventory.WireGuard), inventory.VXLAN, "how packets of pods get to other hosts"},
-			{"encapsulation", word(inventory.CrossSubnet, inventory.Always), "", "which of them are encapsulated; without it cross-subnet, or always for a new cluster whose network drops addresses of pods"},
+			{"encapsulation", word(inventory.Auto, inventory.CrossSubnet, inventory.Always), inventory.Auto, "which of them are encapsulated; auto is cross-subnet, or always for a new cluster whose network drops addresses of pods"},
 			{"proxy", word(inventory.MusterProxy, inventory.KubeProxy, inventory.NoProxy), inventory.MusterProxy, "what carries Services"},
 			{"kubeProxyMode", word(inventory.KubeProxyModes()...), inventory.NFTables, "mode of kube-proxy"},
 			{"openFirewall", one(Boolean), "", "whether muster adds its rules to ufw and firewalld; without the key, where they were active at the install"},
