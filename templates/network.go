@@ -53,11 +53,11 @@ func (u FlanneldUnit) Render() ([]byte, error) {
 		}
 	}
 	return render("flanneld.service.tmpl", struct {
-		BinDir, NodeNameEnv, SubnetEnv, CNIConflist string
-		Args, Credentials                           []string
-		Underlay                                    bool
-		Headroom                                    int
-	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CNIConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
+		BinDir, NodeNameEnv, SubnetEnv, CNIConfDir, CNIConflist string
+		Args, Credentials                                       []string
+		Underlay                                                bool
+		Headroom                                                int
+	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CNIConfDir, CNIConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
 }
 
 // credentials returns the files with which a client authenticates to the API.
