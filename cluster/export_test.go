@@ -5,7 +5,7 @@ package cluster
 import "github.com/muster-project/muster/facts"
 
 // ObserveWith is Observe with other connections than those of a pool.
-var ObserveWith = observe
+var ObserveWith = observeWithFirewalls
 
 // VulnerabilitiesWith is Vulnerabilities with other connections and another bundle.
 var VulnerabilitiesWith = vulnerabilities

@@ -73,7 +73,7 @@ func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
 	if b := c.Pool.Bundle; b != nil {
 		read.Go(func() { bundled.Bundle, bundled.NoBundle = b.Etcd() }) // which unpacks the program
 	}
-	s, err := observe(ctx, c.Pool, c.Inventory, c.LeaveOut, c.involved(hosts))
+	s, err := observeWithFirewalls(ctx, c.Pool, c.Inventory, c.LeaveOut, c.involved(hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
 	if err == nil {
@@ -92,6 +92,25 @@ func (c *Cluster) involved(hosts []string) []string {
 		members = nil
 	}
 	return union(union(hosts, members), c.ControlPlanes())
+}
+
+// observeWithFirewalls is observe, and asks all other hosts too if one is new in a cluster with ufw or
+// firewalld: their rules need its address. Those that do not answer get them with the next apply.
+func observeWithFirewalls(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {
+	s, err := observe(ctx, p, inv, leaveOut, hosts)
+	var joins, firewalls bool
+	for _, f := range s.Facts {
+		joins, firewalls = joins || f.Cluster == "", firewalls || len(f.System.Firewalls) > 0
+	}
+	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.runs(inv) != nil {
+		return s, err
+	}
+	optional := func(h inventory.Host, err error) bool {
+		return !slices.Contains(hosts, h.Name) || leaveOut != nil && leaveOut(h, err)
+	}
+	s, err = observe(ctx, p, inv, optional, names(inv.Hosts))
+	maps.DeleteFunc(s.LeftOut, func(name string, _ error) bool { return !slices.Contains(hosts, name) })
+	return s, err
 }
 
 func observe(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {

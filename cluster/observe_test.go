@@ -21,6 +21,7 @@ import (
 type machines struct {
 	down, full, lost map[string]error // by the question that they do not answer
 	asked            []string
+	facts            map[string]facts.Facts // of hosts that are not ordinary members
 }
 
 func (m *machines) Run(context.Context, string, ...string) ([]byte, error) {
@@ -37,6 +38,9 @@ func (m *machines) Facts(_ context.Context, names []string) (map[string]facts.Fa
 	for _, name := range names {
 		if m.lost[name] == nil {
 			found[name] = facts.Facts{Cluster: "demo"}
+		}
+		if f, is := m.facts[name]; is {
+			found[name] = f
 		}
 	}
 	return found, failures(names, m.lost)
@@ -97,6 +101,25 @@ func TestObserve(t *testing.T) {
 				t.Errorf("hosts that are not in the inventory: %v", unlisted)
 			}
 		})
+	}
+}
+
+// The other workers are asked only if their firewalls may need the address of a new one.
+func TestObserveBeforeAJoin(t *testing.T) {
+	ufw := facts.System{Firewalls: []string{"ufw"}}
+	for name, c := range map[string]struct {
+		machines machines
+		asked    []string
+	}{
+		"no firewall":      {machines{facts: map[string]facts.Facts{"w-2": {}}}, []string{"cp-1", "w-2"}},
+		"no new host":      {machines{facts: map[string]facts.Facts{"w-2": {Cluster: "demo", System: ufw}}}, []string{"cp-1", "w-2"}},
+		"firewall":         {machines{facts: map[string]facts.Facts{"w-2": {System: ufw}}}, []string{"cp-1", "w-1", "w-2"}},
+		"a worker is down": {machines{facts: map[string]facts.Facts{"w-2": {System: ufw}}, down: map[string]error{"w-1": &ssh.UnreachableError{}}}, []string{"cp-1", "w-2"}},
+	} {
+		s, err := cluster.ObserveWith(t.Context(), &c.machines, parsed(t), nil, []string{"cp-1", "w-2"})
+		if err != nil || len(s.LeftOut) > 0 || !slices.Equal(c.machines.asked, c.asked) {
+			t.Errorf("%s: asked %v, left out %v: %v", name, c.machines.asked, s.LeftOut, err)
+		}
 	}
 }
 
