@@ -76,6 +76,7 @@ func (a *Agent) undoPart(ctx context.Context, s step.Undo, entries []Entry) erro
 	case step.Unmount:
 		return a.unmount(ctx, s.Below, adopted(entries))
 	case step.RemoveNetwork:
+		a.unloadBridgeFilter(ctx, entries)
 		return a.removeNetwork(ctx, s)
 	}
 	return fmt.Errorf("a reset cannot execute steps of type %T", s)
@@ -89,15 +90,30 @@ func startedUnits(entries []Entry) bool {
 	})
 }
 
-func (a *Agent) restoreProtections(ctx context.Context, entries []Entry) error {
-	begun := func(s step.Step) bool {
-		return slices.ContainsFunc(entries, func(e Entry) bool { return e.Step == s.String() })
+// begun reports whether the journal has an entry of a step.
+func begun(entries []Entry, s step.Step) bool {
+	return slices.ContainsFunc(entries, func(e Entry) bool { return e.Step == s.String() })
+}
+
+// unloadBridgeFilter unloads br_netfilter if muster has loaded it. Other modules have no effect
+// without a user, but this one sends the packets of all bridges through the firewall.
+func (a *Agent) unloadBridgeFilter(ctx context.Context, entries []Entry) {
+	const name = "br_netfilter"
+	if !begun(entries, step.Module{Name: name}) || !exists(a.Host.Path("/sys/module/"+name+"/refcnt")) {
+		return
 	}
+	// modprobe -r would unload bridge, too, and delete the host's bridges with it.
+	if _, err := a.Host.Exec.Run(ctx, nil, "rmmod", name); err != nil {
+		a.notef("the kernel module %s stays loaded until the next boot: %v", name, err)
+	}
+}
+
+func (a *Agent) restoreProtections(ctx context.Context, entries []Entry) error {
 	var errs []error
-	if begun(step.Firewall{}) {
+	if begun(entries, step.Firewall{}) {
 		errs = append(errs, step.CloseFirewalls(ctx, a.Host))
 	}
-	if begun(step.PolicyModule{}) {
+	if begun(entries, step.PolicyModule{}) {
 		errs = append(errs, step.RemovePolicyModule(ctx, a.Host))
 	}
 	return errors.Join(errs...)

@@ -51,7 +51,7 @@ type Module struct{ Name, Probe string }
 
 func (m Module) String() string { return "kernel module " + m.Name }
 
-// Touches returns nil: a reset does not unload modules, as other programs may use them.
+// Touches returns nil: a reset unloads no module but br_netfilter, as other programs may use them.
 func (m Module) Touches() []Touch { return nil }
 
 // Done checks the probe, which works for built-in features too.
