@@ -233,7 +233,8 @@ units list-units --plain --type=service,slice,scope --state=active,failed,activa
 sysctl -a 2>/dev/null | grep -E '^(net.ipv4.(ip_forward|vs)|net.bridge|vm.overcommit_memory|vm.panic_on_oom|kernel.panic|fs.inotify|kernel.keys|net.ipv4.conf.(all|default).(rp_filter|route_localnet|arp)|net.ipv6.conf.(all|default|vec0).(forwarding|accept_ra) )' | grep -v sync_qlen_max
 getent passwd; getent group
 ip netns list
-find /sys/fs/cgroup -maxdepth 2 -type d | grep -v -e user -e session -e systemd- | sort
+# systemd 247 creates the groups of active units when it first needs a controller. The units are compared above.
+find /sys/fs/cgroup -maxdepth 2 -type d | grep -v -e user -e session -e systemd- | grep -vF -e "$(units list-units --plain --state=active | awk '{print "/" $1}')" | sort
 `
 
 func (u *user) states(t *testing.T, machines ...string) map[string]string {

@@ -157,7 +157,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"github.com/mdlayher/ndp":                {"vip"},
 		"github.com/google/nftables":             {"proxier/kernel", "proxier/takeover", "proxier/neighbours", "agent/reconciler", "vip", "e2e"},
 		"github.com/hashicorp/yamux":             {"agent/protocol"},
-		"github.com/coreos/go-systemd":           {"agent", "balancer", "host", "cmd/muster-etcd", "cmd/muster-proxier", "etcd", "shim"},
+		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "cmd/muster-etcd", "cmd/muster-proxier", "etcd", "shim"},
 		"go.etcd.io/etcd":                        {"etcd", "cmd/muster-etcd"},
 		"k8s.io/client-go":                       {"cmd/muster-proxier", "e2e"},
 		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},

@@ -117,6 +117,10 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	ca, serving := phases.PKI(pki.Kubernetes.CertFile()), phases.PKI(pki.KubeletServing.CertFile())
 	steps := step.List{step.Directory{Path: templates.KubeletDir, Mode: 0o750, Whole: true}}
+	if c.Facts[h.Name].System.SELinux {
+		// The kubelet would create it with the label of its parent, below which Debian's policy allows no mount.
+		steps = append(steps, step.Directory{Path: templates.KubeletDir + "/pods", Mode: 0o750})
+	}
 	steps = append(append(steps, files...),
 		step.Identity{Request: c.Valid(pki.Kubelet(h.Name)), Server: phases.AnyServer(), CAPath: ca, Config: templates.KubeletConf, Issuer: c.Issuer(pki.Kubernetes)},
 		step.Absent{Path: templates.KubeletBootstrapConf},

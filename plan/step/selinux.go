@@ -25,8 +25,8 @@ func SELinuxEnabled(h *host.Host) bool {
 const RuntimeType = "container_runtime_exec_t"
 
 // PolicyModulePath is the source of muster's module. It exists on the hosts whose pods
-// SELinux confines.
-const PolicyModulePath = templates.ConfigDir + "/muster.cil"
+// SELinux confines. Not all policies let semodule map a file in /etc.
+const PolicyModulePath = "/opt/muster/muster.cil"
 
 // runtimePrograms matches containerd, the shims and runc.
 const runtimePrograms = templates.ReleasesDir + "/[^/]+/[^/]+/bin/(containerd[^/]*|runc)"
