@@ -40,7 +40,10 @@ func (m Masquerade) rules() []masqueradeRule {
 		}
 		rules = append(rules,
 			masqueradeRule{"pods of " + p.String() + " to the outside", toOutside(p)},
-			masqueradeRule{"hosts to pods of " + p.String() + " through WireGuard", throughWireGuard(p)})
+			masqueradeRule{"hosts to pods of " + p.String() + " through WireGuard", throughTunnel(wireguard, p)})
+		if len(m.Underlay) == 0 { // whose pods have to keep their addresses
+			rules = append(rules, masqueradeRule{"hosts to pods of " + p.String() + " through VXLAN", throughTunnel(vxlan, p)})
+		}
 	}
 	return rules
 }
@@ -146,16 +149,17 @@ func toPods(pods netip.Prefix, to inventory.AddressRange) []expr.Any {
 	})
 }
 
-// throughWireGuard returns, for IPv4:
+// throughTunnel returns, for WireGuard and IPv4:
 //
 //	oifname "flannel-wg" ip saddr != PODS masquerade fully-random
 //
 // A connection of a host to a Service has the host's address, even if the pod that answers is on
-// another host. WireGuard there drops packets from addresses that are not of the peer's pods.
-func throughWireGuard(pods netip.Prefix) []expr.Any {
+// another host. WireGuard there drops packets from addresses that are not of the peer's pods. With VXLAN
+// the reply would bypass the tunnel, and the network of a cloud drops it.
+func throughTunnel(backend string, pods netip.Prefix) []expr.Any {
 	h := headerOf(pods)
 	device := make([]byte, unix.IFNAMSIZ)
-	copy(device, tunnel(wireguard, pods.Addr().Is4()))
+	copy(device, tunnel(backend, pods.Addr().Is4()))
 	return slices.Concat(h.is(), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyOIFNAME, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: device},
