@@ -2,7 +2,12 @@
 
 package cluster
 
-import "github.com/muster-project/muster/facts"
+import (
+	"context"
+
+	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/facts"
+)
 
 // ObserveWith is Observe with other connections than those of a pool.
 var ObserveWith = observeWithFirewalls
@@ -42,3 +47,9 @@ var WatchEvents = watchEvents
 
 // NodeEvents are Warning Events by node.
 type NodeEvents = nodeEvents
+
+// WarningLines returns the lines on all Warning Events of an API server.
+func WarningLines(ctx context.Context, api objects.Getter) ([]string, error) {
+	all, err := readWarnings(ctx, api)
+	return all.of(), err
+}

@@ -25,7 +25,8 @@ func (c *Cluster) Warnings(s State, hosts, ignore []string) []preflight.Finding 
 	return slices.DeleteFunc(c.Findings(s, hosts, ignore), func(f preflight.Finding) bool { return f.Severity != preflight.Warning })
 }
 
-// nodeEvents are the texts of Warning Events, by node.
+// nodeEvents are the texts of Warning Events, by node. Those of the cluster's own pods, with
+// which a kubelet reports why one does not start, are under pod/NAME.
 type nodeEvents map[string][]string
 
 // eventsInterval is how often Events are read while a step waits, and how long that may take.
@@ -37,16 +38,33 @@ const eventsInterval = 10 * time.Second
 func (c *Cluster) nodeWarnings(ctx context.Context) nodeEvents {
 	ctx, cancel := context.WithTimeout(ctx, eventsInterval)
 	defer cancel()
-	found, _ := firstAnswer(ctx, c.ControlPlanes(), func(ctx context.Context, host string) (map[string][]string, error) {
-		return objects.Warnings(ctx, connectedAPI{c, host}, "default", "Node")
+	found, _ := firstAnswer(ctx, c.ControlPlanes(), func(ctx context.Context, host string) (nodeEvents, error) {
+		return readWarnings(ctx, connectedAPI{c, host})
 	})
+	return found
+}
+
+func readWarnings(ctx context.Context, api objects.Getter) (nodeEvents, error) {
+	nodes, err := objects.Warnings(ctx, api, "default", "Node")
+	if err != nil {
+		return nil, err
+	}
 	all := nodeEvents{}
-	for name, texts := range found {
+	for name, texts := range nodes {
 		// A kubelet reports this at its start, before it has statistics of the disk (pkg/kubelet/images).
 		all[path.Base(name)] = slices.DeleteFunc(texts, func(text string) bool { return strings.HasPrefix(text, "InvalidDiskCapacity:") })
 	}
-	return all
+	pods, err := objects.Warnings(ctx, api, "kube-system", "Pod")
+	for name, texts := range pods {
+		// Each pod of a new cluster has these for a while.
+		all[podPrefix+path.Base(name)] = slices.DeleteFunc(texts, func(text string) bool {
+			return strings.HasPrefix(text, "FailedScheduling:") || strings.HasPrefix(text, "Unhealthy:")
+		})
+	}
+	return all, err
 }
+
+const podPrefix = "pod/"
 
 // connectedAPI is the API server of a control plane that is connected.
 type connectedAPI struct {
@@ -74,7 +92,11 @@ func (e nodeEvents) of(nodes ...string) []string {
 	texts := slices.Sorted(maps.Keys(with))
 	var lines []string
 	for _, text := range texts[:min(len(texts), most)] {
-		lines = append(lines, fmt.Sprintf("Event of node %s: %s", ShortList(with[text]), text))
+		of := ShortList(with[text])
+		if !strings.HasPrefix(of, podPrefix) {
+			of = "node " + of
+		}
+		lines = append(lines, fmt.Sprintf("Event of %s: %s", of, strings.Join(strings.Fields(text), " ")))
 	}
 	if more := len(texts) - most; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more: `kubectl get events --field-selector type=Warning` lists them", more))

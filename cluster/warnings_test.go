@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,5 +55,23 @@ func TestEventsOfNodesWhileAStepWaits(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// eventsAPI has the items of the lists of Events, by namespace.
+type eventsAPI map[string]string
+
+func (e eventsAPI) Get(_ context.Context, path string) ([]byte, error) {
+	return []byte(`{"items": [` + e[strings.Split(path, "/")[4]] + `]}`), nil
+}
+
+func TestWarningsNameAPodThatCannotStart(t *testing.T) {
+	const pod = `{"involvedObject": {"namespace": "kube-system", "name": "coredns-1"}, `
+	got, err := cluster.WarningLines(t.Context(), eventsAPI{
+		"default":     `{"involvedObject": {"name": "w-1"}, "reason": "InvalidDiskCapacity", "message": "0"}`,
+		"kube-system": pod + `"reason": "FailedMount", "message": "mount failed\nexit status 32"}, ` + pod + `"reason": "FailedScheduling", "message": "taint"}`,
+	})
+	if want := []string{"Event of pod/coredns-1: FailedMount: mount failed exit status 32"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
