@@ -33,7 +33,7 @@ func checkSources(ctx context.Context, ns netns.NsHandle, r record) error {
 	cmd.Stdin = strings.NewReader(sourceRules(r))
 	return onThread(ns, -1, func() error {
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("filter source addresses: nft: %s: %s: it needs the package nftables and a kernel with NF_TABLES_BRIDGE", err.Error(), lastLines(string(out), 3))
+			return fmt.Errorf("filter source addresses: %s %s: it needs the package nftables and a kernel with NF_TABLES_BRIDGE", err.Error(), lastLines(string(out), 3))
 		}
 		return nil
 	})

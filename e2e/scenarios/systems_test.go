@@ -106,6 +106,9 @@ func (s servers) sample(t *testing.T) {
 			t.Errorf("logs of %s: %q", p.name, got)
 		}
 	}
+	// The control plane has none of the pods, as with the Service of a webhook.
+	service := s.kubectl(t, "get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")
+	s.on(t, "cp-1", "timeout 30 bash -c ': >/dev/tcp/"+service+"/80'")
 	s.answers(t)
 }
 
@@ -150,7 +153,7 @@ var protections = map[string][]string{
 	"ubuntu24": {confinedBy("cri-containerd.apparmor.d (enforce)"), "ufw status verbose | grep 'deny (incoming).*deny (routed)'", "grep swap.img /proc/swaps"},
 	"redhat": {
 		confinedBy(":container_t:s0:c"), "getenforce | grep Enforcing", "firewall-cmd --state",
-		`test -z "$(restorecon -Rnv /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system)"`,
+		`test -z "$(restorecon -Rnv -e /etc/muster/cni /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system)"`,
 	},
 }
 

@@ -25,8 +25,8 @@ func group(name string) ([]string, bool) {
 		return append(sshtest.Packages(), "curl", "iproute2", "nftables"), true
 	case "arm64": // make arm64, and bundles for such hosts
 		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
-	case "scenarios": // the long ones of make e2e, which have a router with BGP, and Let's Encrypt's server for tests
-		return []string{"bird2", "pebble"}, true
+	case "scenarios": // make verify, which has a router with BGP, the network of a cloud, and Let's Encrypt's server for tests
+		return []string{"bird2", "nftables", "pebble"}, true
 	case "browser": // make browser
 		return []string{"chromium", "fonts-dejavu-core"}, true
 	case "ansible": // make bench, which compares with it

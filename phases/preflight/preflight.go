@@ -48,8 +48,8 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 			step.Directory{Path: templates.BinDir, Mode: 0o755},
 			step.Searchable{Dir: programsDir},
 		)
-		if f.System.SELinux {
-			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.ConfigDir, templates.KubernetesDir}})
+		if f.System.SELinux { // not ConfigDir: the policy has another type for what services write there
+			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.KubernetesDir}})
 		}
 		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: withEncapsulation(c.Network, steps)})
 	}
