@@ -157,10 +157,10 @@ var protections = map[string][]string{
 	},
 }
 
-// confinedBy returns a command that succeeds if there are containers, and all have a label.
+// confinedBy returns a command that succeeds if all containers have a label. Workers have some.
 // containerd gives the sandbox of a pod no profile of AppArmor.
 func confinedBy(label string) string {
-	return `pids=$(/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == "RUNNING" {print $2}') && test -n "$pids" &&
+	return `pids=$(/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == "RUNNING" {print $2}') && { test -n "$pids" || grep -q ^cp- /etc/hostname; } &&
 		for pid in $pids; do grep -qx pause /proc/$pid/comm || grep -aF '` + label + `' /proc/$pid/attr/current || { cat /proc/$pid/attr/current >&2; exit 1; }; done`
 }
 
