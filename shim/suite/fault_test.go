@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -173,6 +174,10 @@ func TestServiceIsDown(t *testing.T) {
 func TestServiceIsSlow(t *testing.T) {
 	c := newContainerd(t, "none")
 	service := startService(t, c)
+	within(t, "the service listens", func() bool { // its socket exists before that
+		conn, err := net.Dial("unix", c.ServiceSocket())
+		return err == nil && conn.Close() == nil
+	})
 	ok(t, service.Process.Signal(unix.SIGSTOP))
 	late := time.AfterFunc(time.Second, func() { _ = service.Process.Signal(unix.SIGCONT) })
 	defer late.Stop()
