@@ -66,6 +66,10 @@ func Openings(inv inventory.Inventory) []Opening {
 				without = s.Roles
 			}
 			from, to := groupOf(inv, p.From, without), groupOf(inv, s.Roles, nil)
+			if p.Number == services.EtcdClientPort && len(to.Hosts) > 1 {
+				// A member asks the others for their state.
+				all = append(all, Opening{to, to, p.Network, strconv.Itoa(p.Number), p.For})
+			}
 			others := slices.ContainsFunc(from.Hosts, func(h inventory.Host) bool { return len(to.Hosts) > 1 || !to.has(h) })
 			if others {
 				all = append(all, Opening{from, to, p.Network, strconv.Itoa(p.Number), p.For})
