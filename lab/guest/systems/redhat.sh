@@ -7,7 +7,7 @@ cd /tmp/policy
 cat >lab.te <<'END'
 policy_module(lab, 1.0)
 gen_require(`
-	type dockerd_t, firewalld_t, NetworkManager_t, chronyc_t;
+	type dockerd_t, firewalld_t, NetworkManager_t, chronyc_t, semanage_t;
 ')
 # As in container-selinux, which confines containers and not what starts them.
 unconfined_domain(dockerd_t)
@@ -15,6 +15,7 @@ unconfined_domain(dockerd_t)
 permissive firewalld_t;
 permissive NetworkManager_t;
 permissive chronyc_t;
+permissive semanage_t;
 END
 cat >stricter.cil <<'END'
 ; container-selinux has this name for the programs of a runtime.
@@ -24,10 +25,6 @@ cat >stricter.cil <<'END'
 ; secrets (selinux-policy: init.te, files_mounton_non_security).
 (deny init_t security_file_type (file (mounton)))
 (deny init_t file_type (sock_file (mounton)))
-; semodule labels its store, which Debian's policy denies.
-(allow semanage_t semanage_store_t (dir (relabelfrom relabelto)))
-(allow semanage_t semanage_store_t (file (relabelfrom relabelto)))
-(allow semanage_t filesystem_type (filesystem (getattr)))
 ; Go programs listen with MPTCP, which the lab's kernel does not have.
 (dontaudit container_t kernel_t (system (module_request)))
 END
