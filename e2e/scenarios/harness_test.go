@@ -230,13 +230,13 @@ ipset list -n 2>/dev/null
 # logind has a mount, a scope and a slice for each login by SSH.
 awk '{print $5}' /proc/self/mountinfo | grep -v '^/run/user/' | sort
 units list-unit-files | awk '{print $1, $2}' | grep -v '^session-' | sort
-# network-online.target starts the network manager's wait-online unit, which stays active.
-units list-units --plain --type=service,slice,scope --state=active,failed,activating | awk '{print $1}' | grep -v -e session -e user@ -e user-runtime -e systemd- -e 'user-[0-9]' -e NetworkManager-wait-online | sort
+# NetworkManager's helpers start on demand: its dispatcher ends when idle, wait-online stays active.
+units list-units --plain --type=service,slice,scope --state=active,failed,activating | awk '{print $1}' | grep -v -e session -e user@ -e user-runtime -e systemd- -e 'user-[0-9]' -e NetworkManager- | sort
 sysctl -a 2>/dev/null | grep -E '^(net.ipv4.(ip_forward|vs)|net.bridge|vm.overcommit_memory|vm.panic_on_oom|kernel.panic|fs.inotify|kernel.keys|net.ipv4.conf.(all|default).(rp_filter|route_localnet|arp)|net.ipv6.conf.(all|default|vec0).(forwarding|accept_ra) )' | grep -v sync_qlen_max
 getent passwd; getent group
 ip netns list
 # systemd 247 creates the groups of active units when it first needs a controller. The units are compared above.
-find /sys/fs/cgroup -maxdepth 2 -type d | grep -v -e user -e session -e systemd- | grep -vF -e "$(units list-units --plain --state=active | awk '{print "/" $1}')" | sort
+find /sys/fs/cgroup -maxdepth 2 -type d | grep -v -e user -e session -e systemd- -e NetworkManager- | grep -vF -e "$(units list-units --plain --state=active | awk '{print "/" $1}')" | sort
 `
 
 func (u *user) states(t *testing.T, machines ...string) map[string]string {
