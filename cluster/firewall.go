@@ -63,13 +63,18 @@ func Firewalld(inv inventory.Inventory, host inventory.Host) string {
 	if len(forward) > 0 {
 		out += policy("muster-pods", "packets that this host forwards for pods", "ANY", forward)
 	}
+	if zone := (firewall.Rules{Forward: forward}).Zone(); zone != "" {
+		out += writeFile(firewall.ZonePath, zone)
+	}
 	return out + "firewall-cmd --check-config\nfirewall-cmd --reload\n"
 }
 
 func policy(name, about, to string, rules []Accept) string {
 	p := firewall.Policy{Name: name, About: about, To: to, Rules: rules}
-	return fmt.Sprintf("cat > %s <<'END'\n%sEND\n", p.Path(), p.XML())
+	return writeFile(p.Path(), p.XML())
 }
+
+func writeFile(path, text string) string { return fmt.Sprintf("cat > %s <<'END'\n%sEND\n", path, text) }
 
 // UFW returns a script that adds the rules of a host to ufw, for one whose firewall muster leaves alone.
 func UFW(inv inventory.Inventory, host inventory.Host) string {

@@ -75,3 +75,21 @@ func TestUFW(t *testing.T) {
 		t.Errorf("parsed %+v", parsed)
 	}
 }
+
+func TestZoneHasThePodsInHalves(t *testing.T) {
+	pods := []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/47")}
+	toPods := firewall.Accept{To: pods[0]}
+	zone := firewall.Rules{Forward: []firewall.Accept{{From: pods[:1]}, toPods, {From: pods[1:]}}}.Zone()
+	want := `  <source address="10.244.0.0/17"/>
+  <source address="10.244.128.0/17"/>
+  <source address="fd00:244::/48"/>
+  <source address="fd00:244:1::/48"/>
+</zone>
+`
+	if !strings.HasSuffix(zone, "</description>\n"+want) {
+		t.Errorf("zone:\n%s", zone)
+	}
+	if zone := (firewall.Rules{Forward: []firewall.Accept{toPods}}).Zone(); zone != "" {
+		t.Errorf("without sources:\n%s", zone)
+	}
+}

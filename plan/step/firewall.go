@@ -107,9 +107,12 @@ func (f Firewall) record() Step {
 	return File{Path: FirewallPath, Mode: 0o644, Data: string(data) + "\n"}
 }
 
-// policies returns the steps that write the policies of firewalld, or remove those without rules.
-func (f Firewall) policies() List {
-	var steps List
+// firewalldFiles returns the steps that write the zone and the policies of firewalld, or remove those without rules.
+func (f Firewall) firewalldFiles() List {
+	steps := List{Absent{Path: firewall.ZonePath}}
+	if zone := f.Zone(); zone != "" {
+		steps[0] = File{Path: firewall.ZonePath, Mode: 0o644, Data: zone}
+	}
 	for _, p := range []firewall.Policy{
 		{Name: "muster-input", About: "Written by muster: what this host of the cluster accepts", To: "HOST", Rules: f.Input},
 		{Name: "muster-forward", About: "Written by muster: what this host forwards for pods", To: "ANY", Rules: f.Forward},
@@ -165,7 +168,7 @@ func (f Firewall) Done(ctx context.Context, h *host.Host) (bool, error) {
 	}
 	files := List{f.record()}
 	if slices.Contains(active, Firewalld) {
-		files = append(files, f.policies()...)
+		files = append(files, f.firewalldFiles()...)
 	}
 	for _, s := range files {
 		if done, err := s.Done(ctx, h); !done || err != nil {
@@ -215,7 +218,7 @@ func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string) e
 	if !slices.Contains(firewalls, Firewalld) {
 		return nil
 	}
-	for _, s := range f.policies() {
+	for _, s := range f.firewalldFiles() {
 		if err := s.Do(ctx, h); err != nil {
 			return err
 		}

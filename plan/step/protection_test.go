@@ -65,7 +65,7 @@ func kubeletFrom(hosts ...string) step.Firewall {
 	pods := netip.MustParsePrefix("10.244.0.0/16")
 	f := step.Firewall{Own: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, Rules: firewall.Rules{
 		Input:   []firewall.Accept{{Network: "tcp", Ports: "6443", For: "API"}},
-		Forward: []firewall.Accept{{To: pods, For: "to pods"}},
+		Forward: []firewall.Accept{{From: []netip.Prefix{pods}, For: "from pods"}},
 	}}
 	for _, h := range hosts {
 		f.Input = append(f.Input, firewall.Accept{From: []netip.Prefix{netip.MustParsePrefix(h + "/32")}, Network: "tcp", Ports: "10250", For: "kubelet"})
@@ -178,7 +178,10 @@ func TestRulesFollowTheHosts(t *testing.T) {
 	has("10.0.0.3")
 	converge(t, w, inverses[0].Back[0])
 	has("10.0.0.2", "10.0.0.3")
-	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Exists(inputPolicy) || w.Read(ufwRules) != sshTuple || *reloads != 5 {
+	if !w.Exists(firewall.ZonePath) {
+		t.Error("firewalld has no zone for the pods")
+	}
+	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Exists(inputPolicy) || w.Exists(firewall.ZonePath) || w.Read(ufwRules) != sshTuple || *reloads != 5 {
 		t.Errorf("after a reset: %v, %d reloads\n%s", err, *reloads, w.Read(ufwRules))
 	}
 }
