@@ -42,8 +42,21 @@ up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
 down: $(BIN)/muster ## remove the machines of make up
 	$(BIN)/muster lab down --name $(LAB)
 
+vagrant: export MUSTER_INVENTORY = $(CURDIR)/e2e/vagrant/muster.yaml
+vagrant: export KUBECONFIG = $(CURDIR)/e2e/vagrant/kubeconfig
+
+.PHONY: vagrant
+vagrant: tools $(BIN)/muster ## a cluster on machines of Vagrant; BOX, CONTROL_PLANES and WORKERS choose them
+	e2e/vagrant/machines.sh $(BIN)/muster "$$MUSTER_INVENTORY"
+	$(BIN)/muster bundle build
+	$(BIN)/muster bundle extract kubectl --to $(BIN)
+	$(BIN)/muster init
+	$(BIN)/muster sample
+	@printf '%s\n' '' 'The cluster is yours. Try:' "  export KUBECONFIG=$$KUBECONFIG MUSTER_INVENTORY=$$MUSTER_INVENTORY" \
+	  '  $(BIN)/kubectl get pods -A -o wide'
+
 unit race: PACKAGES_FOR = unit
-test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios)
+test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios vagrant)
 
 .PHONY: test
 test: tools unit e2e ## unit tests, real kernel, the life of a cluster on virtual machines; CONTRIBUTING.md lists the rest
@@ -97,13 +110,18 @@ race: tools ## the same with the race detector
 	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/... ./ui/...
 
 .PHONY: e2e
-e2e: PACKAGES_FOR = $(if $(MUSTER_E2E_ALL),scenarios)
+e2e: PACKAGES_FOR = $(if $(MUSTER_E2E_ALL),scenarios vagrant)
 e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 runs all scenarios
 	$(BIN)/muster bundle build
 	$(GO) run ./e2e/verify $(if $(MUSTER_E2E_ALL),,-run '^Test(Life|ProxierOnRealKernel)$$')
 
+.PHONY: certify
+certify: tools ## the life of a cluster on the bare machines of INVENTORY=FILE: installs, reboots and resets them
+	@test -f "$$INVENTORY" || { echo 'name an inventory file: make certify INVENTORY=FILE' >&2; exit 2; }
+	$(GO) test -tags vm -count 1 -timeout 0 -v -run '^TestLife$$' ./e2e/scenarios -inventory "$$(realpath --no-symlinks "$$INVENTORY")"
+
 .PHONY: verify
-verify: PACKAGES_FOR = scenarios
+verify: PACKAGES_FOR = scenarios vagrant
 verify: tools $(BIN)/muster ## all scenarios, or those that match RUN: many hours; continues after an interruption
 	$(BIN)/muster bundle build
 	$(GO) run ./e2e/verify -continue -run '$(RUN)'

@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,11 +24,22 @@ import (
 
 // user is somebody with muster, kubectl, a lab and an inventory file.
 type user struct {
-	lab       *lab.Lab
+	lab       *lab.Lab // nil with the machines of -inventory
+	hosts     hosts
 	dir       string // with both programs
 	inventory string // a copy that tests may change
 	config    string // kubeconfig
 	env       []string
+}
+
+// hosts gives access to machines, by their names: to those of a lab, or to ownMachines.
+type hosts interface {
+	Run(ctx context.Context, name, command string) (stdout string, err error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+	Reboot(ctx context.Context, name string) error
+	// Kill takes the machine's member of etcd down, until Start.
+	Kill(ctx context.Context, name string) error
+	Start(ctx context.Context, name string) error
 }
 
 // programs builds muster from a source tree, and a bundle with it. It returns the
@@ -72,7 +84,8 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 			t.Errorf("take the lab down: %v", err)
 		}
 	})
-	u := &user{lab: l, dir: dir, inventory: filepath.Join(dir, "muster.yaml"), config: filepath.Join(dir, "kubeconfig")}
+	u := userIn(dir)
+	u.lab, u.hosts, u.env = l, l, append(u.env, "MUSTER_SUDO_PASSWORD="+lab.SudoPassword)
 	data, err := os.ReadFile(l.Inventory())
 	if err != nil {
 		t.Fatal(err)
@@ -80,9 +93,21 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 	if err := os.WriteFile(u.inventory, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, "config"),
-		"MUSTER_SUDO_PASSWORD="+lab.SudoPassword)
 	return u
+}
+
+// userIn returns a user without machines, whose files are in the directory of the programs.
+func userIn(dir string) *user {
+	u := &user{dir: dir, inventory: filepath.Join(dir, "muster.yaml"), config: filepath.Join(dir, "kubeconfig")}
+	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, "config"))
+	return u
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // result is what a command came to.
@@ -168,11 +193,10 @@ func (u *user) kubectl(t *testing.T, args ...string) string {
 	return strings.TrimSpace(r.stdout)
 }
 
-// on runs a shell command on a machine by the system's own ssh, apart from
-// everything that muster does.
+// on runs a shell command on a machine as root, apart from everything that muster does.
 func (u *user) on(t *testing.T, machine, command string) string {
 	t.Helper()
-	out, err := u.lab.Run(t.Context(), machine, command)
+	out, err := u.hosts.Run(t.Context(), machine, command)
 	if err != nil {
 		t.Fatalf("%s: %s: %v\n%s", machine, command, err, out)
 	}

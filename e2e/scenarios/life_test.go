@@ -19,26 +19,35 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/bundletest"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/lab"
 )
 
 // TestLife is the scenario of `make test`: what must never break, on one cluster of three systems.
+// With -inventory it is that of `make certify`.
 func TestLife(t *testing.T) {
-	members := []string{"worker", "etcd"}
-	s := newServers(t, lab.Spec{Name: "e2e-life", Machines: []lab.Machine{
-		{Name: "cp-1", System: "ubuntu24"}, {Name: "w-1", System: "redhat", Roles: members}, {Name: "w-2", System: "ubuntu22", Roles: members},
-	}})
-	inOrder(t, []part{
+	var s servers
+	if *ownInventory != "" {
+		s = ownServers(t, *ownInventory)
+	} else {
+		members := []string{"worker", "etcd"}
+		s = newServers(t, lab.Spec{Name: "e2e-life", Machines: []lab.Machine{
+			{Name: "cp-1", System: "ubuntu24"}, {Name: "w-1", System: "redhat", Roles: members}, {Name: "w-2", System: "ubuntu22", Roles: members},
+		}})
+	}
+	parts := []part{
 		{"init", s.install},
 		{"sample answers", s.sample},
 		{"protections are on", s.protected},
 		{"second apply writes nothing", s.unchanged},
 		{"upgrade", s.upgrade},
-		{"a member of etcd is lost", func(t *testing.T) { s.loseMember(t, "w-2") }},
+		{"a member of etcd is lost", s.loseMember},
 		{"backup and restore", s.restore},
-		{"reset leaves nothing", s.leave},
-	})
+	}
+	if s.lab == nil { // TestSystems has these for the lab
+		parts = append(parts, part{"firewalls are reloaded", s.reloadFirewalls}, part{"reboot", s.rebootAll})
+	}
+	inOrder(t, append(parts, part{"reset leaves nothing", s.leave}))
 }
 
 // part is a part of a scenario.
@@ -58,7 +67,7 @@ func inOrder(t *testing.T, parts []part) {
 
 // upgrade installs the next patch version, and restarts no container.
 func (s servers) upgrade(t *testing.T) {
-	from := kubernetes.Newest().Version
+	from := strings.TrimPrefix(s.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.kubeletVersion}"), "v")
 	to := s.bundleOfNextPatch(t, from)
 	before := s.containers(t)
 	s.edit(t, "kubernetes: "+from, "kubernetes: "+to)
@@ -82,43 +91,40 @@ func (s servers) upgrade(t *testing.T) {
 // and TestUpgrade has the real ones.
 func (u *user) bundleOfNextPatch(t *testing.T, from string) string {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	patch := version.MustParseSemantic(from)
 	to := patch.WithPatch(patch.Patch() + 1).String()
 	if len(to) != len(from) {
 		to = from[:len(from)-1] + "8" // a way back is an upgrade of the programs, too
 	}
 	var place struct{ Directory string }
-	must(json.Unmarshal([]byte(u.muster(t, "bundle", "list", "-o", "json").stdout), &place))
+	must(t, json.Unmarshal([]byte(u.muster(t, "bundle", "list", "-o", "json").stdout), &place))
 	b, err := bundle.Open(place.Directory)
-	must(err)
+	must(t, err)
 	dir := u.dir + "/next-patch"
-	must(os.CopyFS(dir, os.DirFS(place.Directory)))
+	must(t, os.CopyFS(dir, os.DirFS(place.Directory)))
 	all := b.Artifacts()
 	a := &all[slices.IndexFunc(all, func(a bundle.Artifact) bool { return a.Name == "kubernetes" })]
 	r, err := b.OpenFile(a.Files[0])
-	must(err)
+	must(t, err)
 	defer r.Close()
 	program, err := io.ReadAll(r)
-	must(err)
+	must(t, err)
 	program = bytes.ReplaceAll(program, []byte("v"+from), []byte("v"+to))
 	a.Version, a.Files = to, []bundle.File{bundletest.Put(t, dir, a.Files[0].Name, string(program), a.Files[0].Mode)}
-	must(bundle.Write(dir, all))
+	must(t, bundle.Write(dir, all))
 	u.env = append(u.env, "MUSTER_BUNDLE="+dir)
 	return to
 }
 
-// loseMember cuts the power of one of three members. The cluster continues, reports the loss, and
+// loseMember takes a member of etcd down. The cluster continues, reports the loss, and
 // takes the member back.
-func (s servers) loseMember(t *testing.T, machine string) {
-	if err := s.lab.Kill(t.Context(), machine); err != nil {
-		t.Fatal(err)
+func (s servers) loseMember(t *testing.T) {
+	members := s.withRole(inventory.Etcd)
+	if len(members) < 3 {
+		t.Skip("the inventory has fewer than three members")
 	}
+	machine := members[len(members)-1]
+	must(t, s.hosts.Kill(t.Context(), machine))
 	eventually(t, time.Minute, "a write with one of three members down", func() error {
 		if r := s.run(t, "kubectl", "", "create", "configmap", "written"); r.code != 0 && !strings.Contains(r.stderr, "already exists") {
 			return fmt.Errorf("%s", r)
@@ -128,9 +134,7 @@ func (s servers) loseMember(t *testing.T, machine string) {
 	if r := s.run(t, "muster", "", "status"); r.code == 0 || !strings.Contains(r.stdout+r.stderr, machine) {
 		t.Errorf("status does not report %s: %s", machine, r)
 	}
-	if err := s.lab.Start(t.Context(), machine); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.hosts.Start(t.Context(), machine))
 	s.runsAgain(t, 3*time.Minute)
 }
 

@@ -10,11 +10,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -50,27 +53,51 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// servers is a user whose machines have any of the lab's systems. Its methods need neither curl
-// nor procps there.
+// servers is a user whose machines have any supported system. Its methods need neither curl nor
+// procps there.
 type servers struct {
 	*user
-	machines []lab.Status
+	machines []server
 	bare     map[string]string // see user.states
-	denied   map[string]string // what Debian's policy denies to Debian's own programs at boot
+}
+
+// server is a machine, and what it had before the install.
+type server struct {
+	lab.Status
+	protections []protection
+	denied      string // Debian's policy denies some things to Debian's own programs at boot
 }
 
 func newServers(t *testing.T, spec lab.Spec) servers {
 	t.Helper()
-	s := servers{user: newUser(t, spec)}
-	var err error
-	if s.machines, err = s.lab.Machines(); err != nil {
+	u := newUser(t, spec)
+	machines, err := u.lab.Machines()
+	if err != nil {
 		t.Fatal(err)
 	}
-	s.bare, s.denied = s.states(t, s.names()...), map[string]string{}
-	for _, name := range s.names() {
-		s.denied[name] = s.on(t, name, denials) + "\n"
+	return u.servers(t, machines)
+}
+
+// servers records the state of bare machines.
+func (u *user) servers(t *testing.T, machines []lab.Status) servers {
+	t.Helper()
+	s := servers{user: u}
+	for _, m := range machines {
+		s.machines = append(s.machines, server{m, u.protections(t, m), u.on(t, m.Name, denials) + "\n"})
 	}
+	s.bare = s.states(t, s.names()...)
 	return s
+}
+
+// withRole returns the names of the machines that have a role.
+func (s servers) withRole(role inventory.Role) []string {
+	var names []string
+	for _, m := range s.machines {
+		if slices.Contains(m.Roles, string(role)) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 func (s servers) names() []string {
@@ -98,7 +125,14 @@ func (s servers) install(t *testing.T) {
 
 func (s servers) sample(t *testing.T) {
 	s.muster(t, "sample")
-	for _, p := range s.pods(t, "app=hello") {
+	pods := s.pods(t, "app=hello")
+	for i, p := range pods {
+		// With one worker this passes only its bridge, which firewalls filter too.
+		other := pods[(i+1)%len(pods)]
+		dial := "/api/v1/namespaces/default/pods/" + p.name + ":8080/proxy/dial?protocol=http&request=hostname&port=8080&host=" + other.ip
+		if got := s.kubectl(t, "get", "--raw", dial); !strings.Contains(got, other.name) {
+			t.Errorf("%s on %s does not reach %s on %s: %s", p.name, p.node, other.name, other.node, got)
+		}
 		if got := s.kubectl(t, "exec", p.name, "--", "hostname"); got != p.name {
 			t.Errorf("exec in %s: %q", p.name, got)
 		}
@@ -108,7 +142,7 @@ func (s servers) sample(t *testing.T) {
 	}
 	// The control plane has none of the pods, as with the Service of a webhook.
 	service := s.kubectl(t, "get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")
-	s.on(t, "cp-1", "timeout 30 bash -c ': >/dev/tcp/"+service+"/80'")
+	s.on(t, s.withRole(inventory.ControlPlane)[0], "timeout 30 bash -c ': >/dev/tcp/"+service+"/80'")
 	s.answers(t)
 }
 
@@ -118,12 +152,12 @@ func (s servers) answers(t *testing.T) {
 	t.Helper()
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return s.lab.Dial(ctx, address) },
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return s.hosts.Dial(ctx, address) },
 	}}
 	for _, m := range s.machines {
 		pods := map[string]bool{}
 		eventually(t, 30*time.Second, "the NodePort of "+m.Name, func() error {
-			r, err := client.Get(fmt.Sprintf("http://%s:30080/hostname", m.Address))
+			r, err := client.Get("http://" + netip.AddrPortFrom(m.Address, 30080).String() + "/hostname")
 			if err != nil {
 				return err
 			}
@@ -147,44 +181,6 @@ func (s servers) containers(t *testing.T) string {
 	return all.String()
 }
 
-// protections are commands that succeed on a system whose protections are on.
-var protections = map[string][]string{
-	"ubuntu22": {confinedBy("cri-containerd.apparmor.d (enforce)")},
-	"ubuntu24": {confinedBy("cri-containerd.apparmor.d (enforce)"), "ufw status verbose | grep 'deny (incoming).*deny (routed)'", "grep swap.img /proc/swaps"},
-	"redhat": {
-		confinedBy(":container_t:s0:c"), "getenforce | grep Enforcing", "firewall-cmd --state",
-		`test -z "$(restorecon -Rnv -e /etc/muster/cni /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system)"`,
-	},
-}
-
-// confinedBy returns a command that succeeds if all containers have a label. Workers have some.
-// containerd gives the sandbox of a pod no profile of AppArmor.
-func confinedBy(label string) string {
-	return `pids=$(/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == "RUNNING" {print $2}') && { test -n "$pids" || grep -q ^cp- /etc/hostname; } &&
-		for pid in $pids; do grep -qx pause /proc/$pid/comm || grep -aF '` + label + `' /proc/$pid/attr/current || { cat /proc/$pid/attr/current >&2; exit 1; }; done`
-}
-
-// protected checks the hosts' own protections, and the sandboxes of muster's services.
-func (s servers) protected(t *testing.T) {
-	for _, m := range s.machines {
-		for _, command := range protections[m.System] {
-			s.on(t, m.Name, command)
-		}
-		for _, unit := range []string{"flanneld", "muster-proxier"} {
-			root := "/proc/$(systemctl show --value -p MainPID " + unit + ")/root"
-			seen := s.on(t, m.Name, "cd "+root+" && ls -d etc/muster etc/shadow etc/ssh etc/kubernetes/pki/ca.key run/systemd/private 2>/dev/null; true")
-			if seen != "etc/muster" {
-				t.Errorf("%s on %s sees %q", unit, m.Name, seen)
-			}
-		}
-		s.on(t, m.Name, "systemctl start muster-renew")
-		// systemd logs the directives that it ignores.
-		if ignored := s.on(t, m.Name, "journalctl -q -o cat _PID=1 | grep '^/etc/systemd/system/' || true"); ignored != "" {
-			t.Errorf("systemd of %s objects:\n%s", m.Name, ignored)
-		}
-	}
-}
-
 func (s servers) unchanged(t *testing.T) { s.applyNothing(t, s.names()...) }
 
 // modesRepaired closes muster's directories as an install with the umask 077 did.
@@ -195,16 +191,6 @@ func (s servers) modesRepaired(t *testing.T) {
 	if left := s.on(t, "cp-1", closed); left != "" {
 		t.Errorf("still closed:\n%s", left)
 	}
-}
-
-func (s servers) reloadFirewalls(t *testing.T) {
-	for _, m := range s.machines {
-		if reload, has := map[string]string{"ubuntu24": "ufw reload", "redhat": "firewall-cmd --reload"}[m.System]; has {
-			s.on(t, m.Name, reload)
-		}
-	}
-	s.runsAgain(t, 30*time.Second)
-	s.answers(t)
 }
 
 // restartServices restarts what administrators and unattended upgrades restart. No container ends.
@@ -232,7 +218,7 @@ func (s servers) restartServices(t *testing.T) {
 func (s servers) rebootAll(t *testing.T) {
 	failed := make(chan error)
 	for _, m := range s.machines {
-		go func() { failed <- s.lab.Reboot(t.Context(), m.Name) }()
+		go func() { failed <- s.hosts.Reboot(t.Context(), m.Name) }()
 	}
 	for range s.machines {
 		if err := <-failed; err != nil {
@@ -243,12 +229,6 @@ func (s servers) rebootAll(t *testing.T) {
 	s.answers(t)
 	s.unchanged(t)
 }
-
-// denials prints what the security modules have denied since the first boot, without what differs
-// between two denials of one kind.
-const denials = `{ journalctl -q -o cat _TRANSPORT=kernel _TRANSPORT=audit; cat /var/log/audit/audit.log* 2>/dev/null; } |
-	grep -aE 'apparmor="DENIED"|avc: +denied.*permissive=0|SELINUX_ERR' |
-	sed -E 's/.*(apparmor=|avc: |SELINUX_ERR)/\1/; s/ (pid|ino|name|dev|path|spid|tpid|dest)=[^ ]*//g' | sort -u`
 
 // leave resets the cluster. Nothing was denied in its whole life, and no file has the password for sudo.
 func (s servers) leave(t *testing.T) {
@@ -261,7 +241,7 @@ func (s servers) leave(t *testing.T) {
 	}
 	s.reset(t, s.bare)
 	for _, m := range s.machines {
-		if denied := difference(s.denied[m.Name], s.on(t, m.Name, denials)+"\n"); denied != "" {
+		if denied := difference(m.denied, s.on(t, m.Name, denials)+"\n"); denied != "" {
 			t.Errorf("%s has denied:\n%s", m.Name, denied)
 		}
 	}

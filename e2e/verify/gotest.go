@@ -23,7 +23,7 @@ type test struct{ pkg, name string }
 // list returns the selected ones of the tests that need machines.
 func list(ctx context.Context, selected *regexp.Regexp) ([]test, error) {
 	var all []test
-	for _, suite := range []test{{"./e2e/kernel", "^Test"}, {"./e2e/scenarios", "^Test"}, {"./lab", "^TestVM"}} {
+	for _, suite := range []test{{"./e2e/kernel", "^Test"}, {"./e2e/scenarios", "^Test"}, {"./lab", "^TestVM"}, {"./e2e/vagrant", "^Test"}} {
 		out, err := output(ctx, "go", "test", "-tags", tags, "-list", suite.name, suite.pkg)
 		if err != nil {
 			return nil, err

@@ -27,6 +27,8 @@ func group(name string) ([]string, bool) {
 		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
 	case "scenarios": // make verify, which has a router with BGP, the network of a cloud, and Let's Encrypt's server for tests
 		return []string{"bird2", "nftables", "pebble"}, true
+	case "vagrant": // make verify, which builds a box and boots it
+		return []string{"dnsmasq-base", "fdisk", "iproute2", "libvirt-daemon-system", "qemu-system-x86", "qemu-utils", "vagrant", "vagrant-libvirt"}, true
 	case "browser": // make browser
 		return []string{"chromium", "fonts-dejavu-core"}, true
 	case "ansible": // make bench, which compares with it
@@ -44,7 +46,7 @@ func main() {
 	for _, name := range os.Args[1:] {
 		more, ok := group(name)
 		if !ok {
-			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, trace or unit\n", name)
+			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, trace, unit or vagrant\n", name)
 			os.Exit(1)
 		}
 		all = append(all, more...)
