@@ -185,11 +185,9 @@ func (g gatherer) exists(path string) bool {
 func (g gatherer) identity() {
 	g.facts.Hostname = strings.TrimSpace(g.read("/proc/sys/kernel/hostname"))
 	g.facts.Kernel = strings.TrimSpace(g.read("/proc/sys/kernel/osrelease"))
-	for line := range strings.Lines(g.read("/etc/os-release")) {
-		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "PRETTY_NAME="); ok {
-			g.facts.OS = strings.Trim(name, `"`)
-		}
-	}
+	release := g.read("/etc/os-release")
+	g.facts.OS = assigned(release, "PRETTY_NAME")
+	g.facts.System.Like = strings.Fields(assigned(release, "ID") + " " + assigned(release, "ID_LIKE"))
 	g.facts.Systemd = g.exists("/run/systemd/system")
 	g.facts.CPUMHz = strings.Contains(g.read("/proc/cpuinfo"), "cpu MHz") || runtime.GOARCH != "amd64"
 	g.facts.Machine = strings.TrimSpace(g.read("/etc/machine-id"))

@@ -17,10 +17,9 @@ func Modules() []string {
 
 // modules finds those of Modules that are not loaded and cannot be. Of a kernel without an index
 // of its modules that is not known.
-func (g gatherer) modules(index string) {
+func (g gatherer) modules(index, builtIn string) {
 	denied := g.deniedModules()
 	locked := strings.TrimSpace(g.read("/proc/sys/kernel/modules_disabled")) == "1"
-	builtIn := g.read("/lib/modules/" + g.facts.Kernel + "/modules.builtin")
 	for _, name := range Modules() {
 		switch file := "/" + name + ".ko"; {
 		case index == "", strings.Contains(builtIn, file), g.exists("/sys/module/" + name):
@@ -52,9 +51,10 @@ func (g gatherer) deniedModules() map[string]bool {
 func (g gatherer) kernel() {
 	filesystems := g.read("/proc/filesystems")
 	modules := "/lib/modules/" + g.facts.Kernel
-	index := g.read(modules+"/modules.dep") + g.read(modules+"/modules.builtin")
+	builtIn := g.read(modules + "/modules.builtin")
+	index := g.read(modules+"/modules.dep") + builtIn
 	has := func(module string) bool { return strings.Contains(index, "/"+module+".ko") }
-	g.modules(index)
+	g.modules(index, builtIn)
 	g.facts.IPVS = g.exists("/proc/net/ip_vs") || has("ip_vs")
 	g.facts.Features["overlay"] = strings.Contains(filesystems, "overlay") || has("overlay")
 	g.facts.Features["bridge-nf"] = g.exists("/proc/sys/net/bridge/bridge-nf-call-iptables") || has("br_netfilter")

@@ -39,8 +39,6 @@ type System struct {
 
 func (g gatherer) system(ctx context.Context) {
 	s := &g.facts.System
-	release := g.read("/etc/os-release")
-	s.Like = strings.Fields(assigned(release, "ID") + " " + assigned(release, "ID_LIKE"))
 	s.Systemd, _ = strconv.Atoi(g.version(ctx, "systemctl"))
 	s.Nft = g.version(ctx, "nft")
 	s.BootSwap = g.bootSwap()
