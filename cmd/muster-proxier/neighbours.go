@@ -41,20 +41,22 @@ type conflictWatcher struct {
 func newConflictWatcher(o options, log *slog.Logger) *conflictWatcher {
 	return &conflictWatcher{
 		log: log, integrate: o.integrate, calico: o.calico, every: neighbourTick,
-		look: look, ensure: neighbours.Integration.Ensure, device: neighbours.EnsureDevice,
+		look: withoutOpened(installerRules, neighbours.Look), ensure: neighbours.Integration.Ensure, device: neighbours.EnsureDevice,
 	}
 }
 
 // installerRules exists on a host whose ufw or firewalld has the rules of muster's installer.
 const installerRules = "/etc/muster/firewall.json"
 
-// look returns the findings, without those of a firewall that the installer has opened.
-func look() ([]neighbours.Finding, error) {
-	all, err := neighbours.Look()
-	if _, missing := os.Stat(installerRules); missing != nil {
-		return all, err
+// withoutOpened returns look, without its findings about ufw and firewalld while the file rules exists.
+func withoutOpened(rules string, look func() ([]neighbours.Finding, error)) func() ([]neighbours.Finding, error) {
+	return func() ([]neighbours.Finding, error) {
+		all, err := look()
+		if _, missing := os.Stat(rules); missing != nil {
+			return all, err
+		}
+		return slices.DeleteFunc(all, func(f neighbours.Finding) bool { return ofFrontend.MatchString(f.Where) }), err
 	}
-	return slices.DeleteFunc(all, func(f neighbours.Finding) bool { return ofFrontend.MatchString(f.Where) }), err
 }
 
 // ofFrontend matches the chains of ufw and firewalld.
