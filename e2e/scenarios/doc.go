@@ -6,4 +6,5 @@
 //
 // With MUSTER_E2E_KEEP=1 the machines stay up after a failure, for a look:
 // `muster lab list` and `muster lab ssh --name e2e cp-1`.
+// MUSTER_E2E_SYSTEM=redhat runs them on another system of the lab than the default.
 package scenarios

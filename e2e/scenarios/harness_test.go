@@ -6,6 +6,7 @@ package scenarios
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -69,6 +70,9 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 	ctx := t.Context()
 	if err := lab.Down(ctx, spec.Name); err != nil {
 		t.Fatalf("take an earlier lab down: %v", err)
+	}
+	for i, m := range spec.Machines {
+		spec.Machines[i].System = cmp.Or(m.System, os.Getenv("MUSTER_E2E_SYSTEM"))
 	}
 	spec.Forwarder = []string{filepath.Join(dir, "muster"), "lab", "forward"}
 	l, err := lab.Up(ctx, spec, func(e lab.Event) { t.Log(e) })
