@@ -162,6 +162,7 @@ func TestLinuxMasquerade(t *testing.T) {
 		out, err := exec.Command("nft", "list", "table", "inet", "muster-pods").CombinedOutput()
 		t.Logf("%s%v", out, err)
 		for _, rule := range []string{
+			"hook postrouting priority srcnat + 1;",
 			"ip saddr 10.244.0.0/16 ip daddr 10.0.0.100-10.0.0.199 accept",
 			"ip saddr 10.244.0.0/16 ip daddr != 10.244.0.0/16 ip daddr != 224.0.0.0/4 masquerade fully-random",
 			`oifname "flannel-wg" ip saddr != 10.244.0.0/16 masquerade fully-random`,

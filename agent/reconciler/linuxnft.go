@@ -22,6 +22,11 @@ import (
 
 const masqueradeChain = "postrouting"
 
+// masqueradePriority is after that of service proxies, as only the first chain that masquerades sees a
+// packet. They clear its mark there; otherwise the VXLAN packet around it is masqueraded too, and gets a
+// wrong checksum (kubernetes/kubernetes#92035).
+const masqueradePriority = 101 // srcnat + 1
+
 // masqueradeRule is a rule of the chain. The comment identifies it: the kernel does not return
 // expressions exactly as they were written.
 type masqueradeRule struct {
@@ -88,7 +93,7 @@ func (Linux) SetMasquerade(m Masquerade) error {
 	c.AddTable(table)
 	chain := c.AddChain(&nftables.Chain{
 		Name: masqueradeChain, Table: table, Type: nftables.ChainTypeNAT,
-		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityNATSource,
+		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityRef(masqueradePriority),
 	})
 	for _, r := range m.rules() {
 		c.AddRule(&nftables.Rule{
