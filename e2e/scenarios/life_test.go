@@ -44,7 +44,9 @@ func TestLife(t *testing.T) {
 		{"a member of etcd is lost", s.loseMember},
 		{"backup and restore", s.restore},
 	}
-	if s.lab == nil { // TestSystems has these for the lab
+	if s.lab != nil {
+		parts = append(parts, part{"packets take the tunnel", s.encapsulate})
+	} else { // TestSystems has these for the lab
 		parts = append(parts, part{"firewalls are reloaded", s.reloadFirewalls}, part{"reboot", s.rebootAll})
 	}
 	inOrder(t, append(parts, part{"reset leaves nothing", s.leave}))
@@ -136,6 +138,19 @@ func (s servers) loseMember(t *testing.T) {
 	}
 	must(t, s.hosts.Start(t.Context(), machine))
 	s.runsAgain(t, 3*time.Minute)
+}
+
+// encapsulate changes the pod network to what it is in clouds, and between subnets.
+func (s servers) encapsulate(t *testing.T) {
+	s.edit(t, "\nhosts:", "\nnetwork: {encapsulation: always}\nhosts:")
+	s.muster(t, "apply")
+	for _, m := range s.machines {
+		if routes := s.on(t, m.Name, "ip route show dev flannel.1"); strings.Count(routes, " via ") != len(s.machines)-1 {
+			t.Errorf("routes of %s through the tunnel:\n%s", m.Name, routes)
+		}
+	}
+	s.answers(t)
+	s.podsConnect(t)
 }
 
 // restore returns the cluster to a backup.

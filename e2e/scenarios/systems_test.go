@@ -125,14 +125,7 @@ func (s servers) install(t *testing.T) {
 
 func (s servers) sample(t *testing.T) {
 	s.muster(t, "sample")
-	pods := s.pods(t, "app=hello")
-	for i, p := range pods {
-		// With one worker this passes only its bridge, which firewalls filter too.
-		other := pods[(i+1)%len(pods)]
-		dial := "/api/v1/namespaces/default/pods/" + p.name + ":8080/proxy/dial?protocol=http&request=hostname&port=8080&host=" + other.ip
-		if got := s.kubectl(t, "get", "--raw", dial); !strings.Contains(got, other.name) {
-			t.Errorf("%s on %s does not reach %s on %s: %s", p.name, p.node, other.name, other.node, got)
-		}
+	for _, p := range s.pods(t, "app=hello") {
 		if got := s.kubectl(t, "exec", p.name, "--", "hostname"); got != p.name {
 			t.Errorf("exec in %s: %q", p.name, got)
 		}
@@ -140,10 +133,26 @@ func (s servers) sample(t *testing.T) {
 			t.Errorf("logs of %s: %q", p.name, got)
 		}
 	}
-	// The control plane has none of the pods, as with the Service of a webhook.
+	s.answers(t)
+	s.podsConnect(t)
+}
+
+// podsConnect connects from pod to pod, and from a control plane to their Service, as for a webhook.
+func (s servers) podsConnect(t *testing.T) {
+	pods := s.pods(t, "app=hello")
+	if len(pods) != 2 {
+		t.Fatalf("the sample has the pods %v", pods)
+	}
+	for i, p := range pods {
+		// With one worker this passes only its bridge, which firewalls filter too.
+		other := pods[1-i]
+		dial := "/api/v1/namespaces/default/pods/" + p.name + ":8080/proxy/dial?protocol=http&request=hostname&port=8080&host=" + other.ip
+		if got := s.kubectl(t, "get", "--raw", dial); !strings.Contains(got, other.name) {
+			t.Errorf("%s on %s does not reach %s on %s: %s", p.name, p.node, other.name, other.node, got)
+		}
+	}
 	service := s.kubectl(t, "get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")
 	s.on(t, s.withRole(inventory.ControlPlane)[0], "timeout 30 bash -c ': >/dev/tcp/"+service+"/80'")
-	s.answers(t)
 }
 
 // answers requests the sample's NodePort on each machine from outside the cluster, until both pods
