@@ -179,7 +179,12 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 // Sample runs a Deployment whose Service answers on every node.
 type Sample struct{}
 
-func (Sample) validate(inventory.Inventory) error { return nil }
+func (Sample) validate(inv inventory.Inventory) error {
+	if len(inv.WithRole(inventory.Worker)) == 0 {
+		return errors.New("no host can run the pods of the sample: give one the role worker, and run `muster apply`")
+	}
+	return nil
+}
 
 func (Sample) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := s.runs(c.Inventory); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/pool"
@@ -188,6 +189,14 @@ func TestPlanCountsHostsThatAreDown(t *testing.T) {
 // No object of the add-on has the volumes, so that the flag would delete nothing.
 func TestDeleteDataOfLocalPath(t *testing.T) {
 	if err := planner(t).Validate(cluster.Converge{DeleteData: []string{"local-path"}}); err == nil || !strings.Contains(err.Error(), "kubectl delete pvc") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestSampleNeedsAWorker(t *testing.T) {
+	c := planner(t)
+	c.Inventory = inventory.Inventory{Hosts: c.Inventory.WithRole(inventory.ControlPlane)}
+	if err := c.Validate(cluster.Sample{}); err == nil || !strings.Contains(err.Error(), "role worker") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -40,9 +40,9 @@ func ownServers(t *testing.T, file string) servers {
 	must(t, os.WriteFile(u.inventory, []byte(text), 0o600))
 	inv, err := inventory.ParseIn(strings.NewReader(text), filepath.Dir(file))
 	must(t, err)
-	if inv.Network.CNI != inventory.Flannel || inv.Network.Proxy != inventory.MusterProxy ||
+	if inv.Network.CNI != inventory.Flannel || inv.Network.Proxy != inventory.MusterProxy || len(inv.WithRole(inventory.Worker)) == 0 ||
 		slices.ContainsFunc(inv.Hosts, func(h inventory.Host) bool { return !h.IsNode() }) {
-		t.Fatalf("%s: the scenario needs the default pod network and proxy, and no hosts with only etcd", file)
+		t.Fatalf("%s: the scenario needs a worker, the default pod network and proxy, and no hosts with only etcd", file)
 	}
 	own := ownMachines{hosts: inv.Hosts, ssh: ssh.Options{AgentSocket: os.Getenv("SSH_AUTH_SOCK")}}
 	own.ssh.Home, err = os.UserHomeDir()
