@@ -71,7 +71,7 @@ var checks = []check{
 		"uninstall the program that created them, and reboot; muster's service proxy deletes those of kube-proxy"},
 	{"firewall", Warning, unmanagedFirewall,
 		"muster's rules in ufw or firewalld",
-		"set network: {openFirewall: true}. To keep the rules yourself, set it to false, and add those of `muster ports HOST -o ufw` or `-o firewalld`: without them pods reach no Service"},
+		"set network: {openFirewall: true}. With false the rules are yours to keep: add those of `muster ports HOST -o ufw` or `-o firewalld`, without which pods reach no Service"},
 	{"forwarding", Warning, dropsPods,
 		"a firewall that accepts the pods' traffic",
 		"add the rules of `muster ports HOST -o nftables` or `-o ufw` to these chains; otherwise pods reach no address outside their host"},
