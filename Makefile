@@ -116,7 +116,7 @@ e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2
 	$(GO) run ./e2e/verify $(if $(MUSTER_E2E_ALL),,-run '^Test(Life|ProxierOnRealKernel)$$')
 
 .PHONY: certify
-certify: tools ## the life of a cluster on the bare machines of INVENTORY=FILE: installs, reboots and resets them
+certify: tools ## the life of a cluster on the bare machines of INVENTORY=FILE: reboots, installs and resets them
 	@test -f "$$INVENTORY" || { echo 'name an inventory file: make certify INVENTORY=FILE' >&2; exit 2; }
 	$(GO) test -tags vm -count 1 -timeout 0 -v -run '^TestLife$$' ./e2e/scenarios -inventory "$$(realpath --no-symlinks "$$INVENTORY")"
 

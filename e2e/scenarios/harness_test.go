@@ -253,6 +253,8 @@ ip route show table all | sed 's/expires [0-9a-z]*//' | sort; ip -6 route show t
 ip rule; ip -6 rule
 nft --stateless list ruleset
 iptables-save | grep -v '^[#:]' ; ip6tables-save | grep -v '^[#:]'
+# A reset leaves this module loaded. With it, its settings are compared below.
+modprobe ip_vs
 ipvsadm -Sn
 ipset list -n 2>/dev/null
 # logind has a mount, a scope and a slice for each login by SSH.

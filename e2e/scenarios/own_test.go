@@ -65,6 +65,10 @@ func ownServers(t *testing.T, file string) servers {
 		machines = append(machines, m)
 	}
 	u.muster(t, "bundle", "build")
+	// The state after the reset is that of a later boot, which differs from a machine's first one.
+	for _, m := range machines {
+		must(t, own.Reboot(t.Context(), m.Name))
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("what was installed is left for a look: `muster reset --file %s` removes it", file)
@@ -95,7 +99,7 @@ func (o ownMachines) Reboot(ctx context.Context, name string) error {
 		return err
 	}
 	return poll.Within(ctx, 15*time.Minute, func(string) {}, func(ctx context.Context) (waitsFor string, _ error) {
-		if now, err := o.Run(ctx, name, bootID); err != nil || now == before {
+		if now, err := o.Run(ctx, name, "systemctl is-system-running --wait >/dev/null; "+bootID); err != nil || now == before {
 			return fmt.Sprintf("the reboot of %s (%v)", name, err), nil
 		}
 		return "", nil
