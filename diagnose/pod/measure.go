@@ -96,7 +96,7 @@ func (m *measurement) failed(what string, to netip.AddrPort, err error) error {
 
 // throughput sends as much as one connection carries, and counts what the other side has acknowledged.
 func (m *measurement) throughput(ctx context.Context) error {
-	return m.during(ctx, m.Discard, func(conn *net.TCPConn) (err error) {
+	return m.during(ctx, m.Discard, m.each, func(conn *net.TCPConn) (err error) {
 		data := make([]byte, 256<<10)
 		start := time.Now()
 		for err == nil {
@@ -116,30 +116,27 @@ func (m *measurement) throughput(ctx context.Context) error {
 	})
 }
 
-// latency measures how long one byte takes there and back.
+// latency measures how long one byte takes there and back, also if that is longer than the measurement.
 func (m *measurement) latency(ctx context.Context) error {
-	return m.during(ctx, m.Echo, func(conn *net.TCPConn) error {
+	return m.during(ctx, m.Echo, max(m.each, onceTime), func(conn *net.TCPConn) error {
 		var times []time.Duration
-		for {
+		for start := time.Now(); len(times) == 0 || time.Since(start) < m.each; {
 			sent := time.Now()
-			err := exchange(conn)
-			if err == nil {
-				times = append(times, time.Since(sent))
-				continue
-			}
-			if !timedOut(err) || len(times) == 0 {
+			if err := exchange(conn); timedOut(err) && len(times) > 0 {
+				break
+			} else if err != nil {
 				return err
 			}
-			slices.Sort(times)
-			m.speed.Latency, m.speed.Latency99 = times[len(times)/2].Seconds(), times[len(times)*99/100].Seconds()
-			return nil
+			times = append(times, time.Since(sent))
 		}
+		slices.Sort(times)
+		m.speed.Latency, m.speed.Latency99 = times[len(times)/2].Seconds(), times[len(times)*99/100].Seconds()
+		return nil
 	})
 }
 
-// during uses a connection whose reads and writes time out when the value has been measured, or when ctx
-// ends.
-func (m *measurement) during(ctx context.Context, to netip.AddrPort, use func(*net.TCPConn) error) error {
+// during uses a connection whose reads and writes time out after limit, or when ctx ends.
+func (m *measurement) during(ctx context.Context, to netip.AddrPort, limit time.Duration, use func(*net.TCPConn) error) error {
 	limited, cancel := context.WithTimeout(ctx, onceTime)
 	defer cancel()
 	conn, err := m.connect(limited, to)
@@ -147,7 +144,7 @@ func (m *measurement) during(ctx context.Context, to netip.AddrPort, use func(*n
 		return m.failed("connect to", to, err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(m.each)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
@@ -171,17 +168,19 @@ func (m *measurement) connect(ctx context.Context, to netip.AddrPort) (*net.TCPC
 	return tcp, tcp.SetLinger(0)
 }
 
-// requests counts the requests of several clients.
+// requests counts the requests of several clients. The first one of each may outlast the measurement.
 func (m *measurement) requests(ctx context.Context) error {
 	start := time.Now()
-	ctx, cancel := context.WithDeadline(ctx, start.Add(m.each))
+	first, cancel := context.WithTimeout(ctx, max(m.each, onceTime))
+	defer cancel()
+	later, cancel := context.WithTimeout(ctx, m.each)
 	defer cancel()
 	var all sync.WaitGroup
 	var begun, done atomic.Int64
 	errs := make([]error, clients)
 	for i := range errs {
 		all.Go(func() {
-			for errs[i] == nil && begun.Add(1) <= mostRequests {
+			for ctx := first; errs[i] == nil && begun.Add(1) <= mostRequests; ctx = later {
 				if errs[i] = m.request(ctx); errs[i] == nil {
 					done.Add(1)
 				}

@@ -3,6 +3,8 @@
 package pod_test
 
 import (
+	"io"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -40,4 +42,35 @@ func TestMeasure(t *testing.T) {
 	if _, err := pod.Measure(t.Context(), w.Host, "", nil, time.Hour); err == nil || !strings.Contains(err.Error(), "up to 10s") {
 		t.Errorf("measured for an hour: %v", err)
 	}
+}
+
+func TestMeasureARoundTripThatOutlastsTheMeasurement(t *testing.T) {
+	const delay = 100 * time.Millisecond
+	echo := serve(t, func(conn net.Conn) {
+		time.Sleep(delay)
+		_, _ = io.Copy(conn, conn)
+	})
+	discard := serve(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) })
+	got, err := pod.Measure(t.Context(), nil, "", []connectivity.Load{{Echo: echo, Discard: discard}}, delay/10)
+	if err != nil || got[0].Problem != "" || got[0].Latency == 0 || got[0].RequestsPerSecond == 0 {
+		t.Errorf("measured %+v, %v", got, err)
+	}
+}
+
+// serve returns the address of a TCP server on the loopback.
+func serve(t *testing.T, handle func(net.Conn)) netip.AddrPort {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go func() {
+				defer conn.Close()
+				handle(conn)
+			}()
+		}
+	}()
+	return netip.MustParseAddrPort(l.Addr().String())
 }
