@@ -34,7 +34,7 @@ export LC_ALL=C
 [ -d "$dir" ] || (umask 022; mkdir -p -- "$dir")
 umask 077
 trap 'rm -f -- "$part"' EXIT
-trap 'exit 1' HUP INT TERM
+trap 'exit 1' HUP INT PIPE TERM
 find "$dir" -maxdepth 1 -type f -name ".${dest##*/}.*.part*" -mmin +60 -exec rm -f -- {} + 2> /dev/null || true
 if ! cat > "$part"; then
 	rm -f -- "$part" # which has taken what df counts
