@@ -122,7 +122,7 @@ func (u *user) bundleOfNextPatch(t *testing.T, from string) string {
 // takes the member back.
 func (s servers) loseMember(t *testing.T) {
 	members := s.withRole(inventory.Etcd)
-	if len(members) < 3 {
+	if len(members) < 3 && s.lab == nil { // never in the lab, where the part has to run
 		t.Skip("the inventory has fewer than three members")
 	}
 	machine := members[len(members)-1]

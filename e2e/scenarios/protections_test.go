@@ -20,26 +20,36 @@ type protection struct {
 	query   string   // prints its settings, and nothing on a host without it
 	label   string   // a part of the security label of confined containers
 	holds   string   // a command that succeeds while the cluster runs
+	inLab   string   // another one for systems, whose settings and containers are known
 	reload  string
 
 	settings string // the output of query before the install
 }
 
+const appArmorLabel, seLinuxLabel = "cri-containerd.apparmor.d (enforce)", ":container_t:s0:c"
+
 var knownProtections = []protection{
 	{
 		name: "AppArmor", systems: []string{"ubuntu22", "ubuntu24"}, query: "grep Y /sys/module/apparmor/parameters/enabled",
-		label: "cri-containerd.apparmor.d (enforce)",
+		label: appArmorLabel, inLab: allConfined(appArmorLabel),
 	},
 	{
-		name: "SELinux", systems: []string{"redhat"}, query: "grep 1 /sys/fs/selinux/enforce", label: ":container_t:s0:c",
+		name: "SELinux", systems: []string{"redhat"}, query: "grep 1 /sys/fs/selinux/enforce", label: seLinuxLabel, inLab: allConfined(seLinuxLabel),
 		holds: `! restorecon -Rnv -e /etc/muster/cni /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system | grep . >&2`,
 	},
 	{
-		name: "ufw", systems: []string{"ubuntu24"}, reload: "ufw reload",
+		name: "ufw", systems: []string{"ubuntu24"}, reload: "ufw reload", inLab: "ufw status verbose | grep 'deny (incoming).*deny (routed)'",
 		query: "ufw status | grep -x 'Status: active' && iptables -S | grep '^-P' && grep ^DEFAULT_ /etc/default/ufw",
 	},
 	{name: "firewalld", systems: []string{"redhat"}, query: "firewall-cmd --state | grep -x running", reload: "firewall-cmd --reload"},
 	{name: "swap", systems: []string{"ubuntu24"}, query: "grep -o '^/[^ ]*' /proc/swaps"},
+}
+
+// allConfined returns a command that succeeds if all containers have a label. Workers have some.
+// containerd gives the sandbox of a pod no profile of AppArmor.
+func allConfined(label string) string {
+	return `pids=$(/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == "RUNNING" {print $2}') && { test -n "$pids" || grep -q ^cp- /etc/hostname; } &&
+		for pid in $pids; do grep -qx pause /proc/$pid/comm || grep -aF '` + label + `' /proc/$pid/attr/current || { cat /proc/$pid/attr/current >&2; exit 1; }; done`
 }
 
 func (p protection) read(t *testing.T, u *user, machine string) string {
@@ -71,6 +81,9 @@ func (s servers) protected(t *testing.T) {
 			}
 			if p.holds != "" {
 				s.on(t, m.Name, p.holds)
+			}
+			if p.inLab != "" && slices.Contains(p.systems, m.System) {
+				s.on(t, m.Name, p.inLab)
 			}
 		}
 		s.sandboxed(t, m.Name)

@@ -65,7 +65,7 @@ type servers struct {
 type server struct {
 	lab.Status
 	protections []protection
-	denied      string // Debian's policy denies some things to Debian's own programs at boot
+	denied      string // AVC and AppArmor denials from before the install
 }
 
 func newServers(t *testing.T, spec lab.Spec) servers {

@@ -65,7 +65,7 @@ func kubeletFrom(hosts ...string) step.Firewall {
 	pods := netip.MustParsePrefix("10.244.0.0/16")
 	f := step.Firewall{Own: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, Rules: firewall.Rules{
 		Input:   []firewall.Accept{{Network: "tcp", Ports: "6443", For: "API"}},
-		Forward: []firewall.Accept{{From: []netip.Prefix{pods}, For: "from pods"}},
+		Forward: []firewall.Accept{{To: pods, For: "to pods"}},
 	}}
 	for _, h := range hosts {
 		f.Input = append(f.Input, firewall.Accept{From: []netip.Prefix{netip.MustParsePrefix(h + "/32")}, Network: "tcp", Ports: "10250", For: "kubelet"})
@@ -178,11 +178,21 @@ func TestRulesFollowTheHosts(t *testing.T) {
 	has("10.0.0.3")
 	converge(t, w, inverses[0].Back[0])
 	has("10.0.0.2", "10.0.0.3")
-	if !w.Exists(firewall.ZonePath) {
+	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Exists(inputPolicy) || w.Read(ufwRules) != sshTuple || *reloads != 5 {
+		t.Errorf("after a reset: %v, %d reloads\n%s", err, *reloads, w.Read(ufwRules))
+	}
+}
+
+func TestPodsHaveAZoneUntilTheReset(t *testing.T) {
+	w := steptest.New(t)
+	withFirewalld(t, w)
+	f := kubeletFrom()
+	f.Forward = append(f.Forward, firewall.Accept{From: []netip.Prefix{f.Forward[0].To}, For: "from pods"})
+	if converge(t, w, f); !w.Exists(firewall.ZonePath) {
 		t.Error("firewalld has no zone for the pods")
 	}
-	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Exists(inputPolicy) || w.Exists(firewall.ZonePath) || w.Read(ufwRules) != sshTuple || *reloads != 5 {
-		t.Errorf("after a reset: %v, %d reloads\n%s", err, *reloads, w.Read(ufwRules))
+	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Exists(firewall.ZonePath) {
+		t.Errorf("the zone is left after a reset: %v", err)
 	}
 }
 
