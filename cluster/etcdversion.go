@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/all"
 	phase "github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -120,18 +122,26 @@ func (UpgradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := errors.Join(s.own(c.Inventory, c.Names()), s.etcdFits()); err != nil {
 		return plan.Plan{}, err
 	}
-	change, err := s.etcdUpgrade(c.Inventory)
+	change, err := c.etcdUpgrade(s)
 	if err != nil || len(change.Members) == 0 {
 		return plan.Plan{Cluster: c.Inventory.Cluster}, err
 	}
-	return change.Plan(c.phases(s))
+	whole := c.phases(s)
+	p, err := change.Plan(whole)
+	if err != nil || !change.Backup || s.backsUp() {
+		return p, err
+	}
+	// Backups cannot be set up in an earlier run: the former program may be unable to create them.
+	whole.Kubernetes = cmp.Or(s.servers(c.Inventory)[whole.ControlPlane().Name].Version, whole.Kubernetes)
+	first, err := all.FirstBackup(whole)
+	return p.Following(first), err
 }
 
 // etcdUpgrade returns a change without members if there is nothing to upgrade. The error is
 // why an upgrade has to wait. One that has begun continues with members that are down.
-func (s State) etcdUpgrade(inv inventory.Inventory) (phase.Change, error) {
+func (c *Cluster) etcdUpgrade(s State) (phase.Change, error) {
 	older, same, newer := s.etcdVersions()
-	change, err := s.etcdChange(inv)
+	change, err := s.etcdChange(c.Inventory)
 	whole := err == nil && len(change.Down) == 0
 	unconverted := slices.ContainsFunc(s.Members, func(m etcd.Member) bool {
 		return m.Downgrading || m.StorageVersion != "" && LaterMinor(s.Etcd.Bundle, m.StorageVersion)
@@ -142,16 +152,17 @@ func (s State) etcdUpgrade(inv inventory.Inventory) (phase.Change, error) {
 	if err == nil && !whole && len(same) == 0 {
 		err = fmt.Errorf("member %s does not serve", change.Down[0])
 	}
-	if err == nil && len(same) == 0 && !s.backsUp() {
+	hasKey := len(c.recipients(s)) > 0
+	if err == nil && len(same) == 0 && !hasKey {
 		err = errors.New(noBackups)
 	}
-	change.Backup = whole && len(older) > 0 && s.backsUp()
+	change.Backup = whole && len(older) > 0 && hasKey
 	return change, err
 }
 
 // UpgradesEtcd reports whether UpgradeEtcd comes before a goal, as a run of its own.
 func (c *Cluster) UpgradesEtcd(s State, g Goal) bool {
-	change, err := s.etcdUpgrade(c.Inventory)
+	change, err := c.etcdUpgrade(s)
 	return isWholeApply(g) && err == nil && len(change.Members) > 0
 }
 
@@ -168,7 +179,7 @@ func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
 	}
 	older, _, _ := s.etcdVersions()
 	from := strings.Join(older, " and ")
-	change, err := s.etcdUpgrade(c.Inventory)
+	change, err := c.etcdUpgrade(s)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("etcd %s does not become %s yet, as %v: run `muster apply` again when all members serve and backups are set up.", from, s.Etcd.Bundle, err)

@@ -184,6 +184,40 @@ func TestEtcdIsUpgradedBeforeKubernetes(t *testing.T) {
 	}
 }
 
+// The former program may have no command for backups, and muster may no longer build the cluster's version.
+func TestUpgradeOfEtcdSetsUpBackups(t *testing.T) {
+	s := withEtcd(t, "3.7.5", "3.6.16")
+	s.BackupKey = s.State.BackupRecipients()[0]
+	for _, m := range s.Members {
+		s.changeFacts(m.Name, func(f *facts.Facts) { f.BackupRecipients = nil })
+	}
+	s.Inventory.Kubernetes = "1.36.8"
+	s.APIServers = map[string]cluster.APIVersion{"cp-1": {Version: "1.36.3", Emulated: "1.36"}}
+	if _, err := s.Plan(s.State, cluster.Converge{}); err != nil || !s.UpgradesEtcd(s.State, cluster.Converge{}) {
+		t.Fatalf("apply does not begin with the upgrade of etcd: %v", err)
+	}
+	p, err := s.Plan(s.State, cluster.UpgradeEtcd{})
+	if err := errors.Join(err, p.Check()); err != nil {
+		t.Fatal(err)
+	}
+	if got := etcdSteps(p); !strings.HasPrefix(got, "cp-1 & cp-2 & cp-3") || !strings.HasSuffix(got, "cp-1; cp-2; cp-3; complete-upgrade") {
+		t.Errorf("got %q", got)
+	}
+	task := func(id plan.ID) plan.Task {
+		return p.Tasks[slices.IndexFunc(p.Tasks, func(t plan.Task) bool { return t.ID() == id })]
+	}
+	first := plan.Task{Host: "cp-1", Phase: "backup", Part: "first"}.ID()
+	if needs := task(plan.Task{Host: "cp-1", Phase: "etcd-version", Part: "install"}.ID()).Needs; !slices.Contains(needs, first) {
+		t.Errorf("the upgrade waits for %v, want the first backup", needs)
+	}
+	if !slices.ContainsFunc(task(plan.Task{Host: "cp-1", Phase: "backup"}.ID()).Steps, func(s step.Step) bool {
+		f, is := s.(step.File)
+		return is && strings.Contains(f.Data, "kubernetes: 1.36.3")
+	}) {
+		t.Error("the backup is not labelled with the version that the cluster runs")
+	}
+}
+
 // A control plane without a member tests backups with muster-etcd.
 func TestEtcdOnHostsOfItsOwnIsUpgraded(t *testing.T) {
 	s := newSim(t, "cp-1 control-plane", "db-1 etcd", "w-1 worker")

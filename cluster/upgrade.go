@@ -185,7 +185,7 @@ func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
 	if u.Older {
 		slices.Reverse(parts)
 	}
-	return fmt.Sprintf("Kubernetes %s becomes %s: %s, %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, s.backupBefore(), strings.Join(parts, ", and then ")), findings
+	return fmt.Sprintf("Kubernetes %s becomes %s: %s, %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, c.backupBefore(s, g), strings.Join(parts, ", and then ")), findings
 }
 
 // Unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
@@ -208,11 +208,11 @@ const noBackups = "no control plane creates backups yet"
 func (s State) backsUp() bool { return len(s.BackupRecipients()) > 0 }
 
 // backupBefore returns whether an upgrade begins with a backup, or why not.
-func (s State) backupBefore() string {
+func (c *Cluster) backupBefore(s State, g Goal) string {
 	switch {
 	case s.silent():
 		return "without a backup, as no API server answers"
-	case !s.backsUp():
+	case !s.backsUp() && !c.UpgradesEtcd(s, g):
 		return "without a backup, as " + noBackups
 	}
 	return "after a backup"
@@ -262,8 +262,8 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 	if err := s.Unreachable(c.ControlPlanes()...); err != nil {
 		return errors.Join(&RefusedError{what, "needs all control planes, as API servers may differ by one minor version only"}, err)
 	}
-	// The way back stays open: it may be the repair.
-	if !g.Older && !s.backsUp() {
+	// The way back stays open: it may be the repair. An upgrade of etcd sets up backups.
+	if !g.Older && !s.backsUp() && !c.UpgradesEtcd(s, g) {
 		return &RefusedError{what, fmt.Sprintf("begins with a backup, and %s: set `kubernetes: %s` and run `muster apply` first, which sets them up",
 			noBackups, s.servers(c.Inventory)[servers[0]].Version)}
 	}
