@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/agent/reconciler"
+	"github.com/muster-project/muster/host"
 )
 
 // A program that undoes every repair at once costs neither a processor nor a full
@@ -72,6 +73,27 @@ func TestFlannelIsGivenTime(t *testing.T) {
 		}
 		changes(3 * reconciler.Every)
 		if n := restarts.Load(); n != 1 {
+			t.Errorf("restarted %d times", n)
+		}
+	})
+}
+
+// startingUnits has every unit wait for its program to become ready.
+type startingUnits struct{ host.Units }
+
+func (startingUnits) State(context.Context, string) (host.UnitState, error) {
+	return host.UnitState{Enabled: true, Sub: "start"}, nil
+}
+
+func TestFlannelIsNotRestartedWhileItStarts(t *testing.T) {
+	var restarts atomic.Int64
+	prepared(t, func(h *testNode) {
+		h.Host.Units = startingUnits{}
+		h.RestartFlannel = func(context.Context) error { restarts.Add(1); return nil }
+	}, func(h *testNode) {
+		h.kernel.change(func() { h.kernel.delete("flannel.1") })
+		time.Sleep(time.Minute) // of the test's own clock
+		if n := restarts.Load(); n != 0 {
 			t.Errorf("restarted %d times", n)
 		}
 	})

@@ -8,7 +8,10 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/muster-project/muster/templates"
 )
 
 // tunnels are flannel's devices by backend, for IPv4 and IPv6. Those of vxlan have the number of
@@ -172,11 +175,24 @@ func (r *Reconciler) device(ctx context.Context, missing missingError) ([]string
 		return nil, missing
 	}
 	defer func() { r.absent = time.Now() }()
+	if r.flannelStarts(ctx) {
+		return nil, missing
+	}
 	what, err := done(r.RestartFlannel(ctx), "restart flanneld, as %s was missing", string(missing))
 	if err != nil {
 		return nil, err
 	}
 	return []string{what}, nil
+}
+
+// flannelStarts reports whether systemd waits for flanneld to become ready. That takes long with
+// a busy API server, and a restart would begin it again.
+func (r *Reconciler) flannelStarts(ctx context.Context) bool {
+	if r.Host.Units == nil {
+		return false
+	}
+	state, err := r.Host.Units.State(ctx, templates.FlanneldService)
+	return err == nil && strings.HasPrefix(state.Sub, "start")
 }
 
 func (r *Reconciler) route(p peer) (Route, error) {

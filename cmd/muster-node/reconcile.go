@@ -33,7 +33,7 @@ func reconcile(ctx context.Context, args []string, _ io.Reader, out io.Writer) e
 	systemd := &local.Systemd{}
 	r := reconciler.Reconciler{
 		Config:         config,
-		Host:           &host.Host{Root: "/", Exec: local.Exec{}, Now: time.Now},
+		Host:           &host.Host{Root: "/", Exec: local.Exec{}, Units: systemd, Now: time.Now},
 		Kernel:         reconciler.Linux{},
 		API:            &local.API{Path: func(p string) string { return p }},
 		As:             credentials(config.Server, "flannel"),
