@@ -58,10 +58,7 @@ func TestSettings(t *testing.T) {
 			u.edit(t, "hosts:\n", settings+"hosts:\n")
 			t.Log(u.muster(t, "plan"))
 			t.Log(u.muster(t, "apply"))
-			want := effects{mapCount: "300000", gate: "1", pods: "99", unit: "--event-ttl=2h"}
-			if got := u.effects(t); got != want {
-				t.Errorf("got %+v, want %+v", got, want)
-			}
+			u.hasEffects(t, effects{mapCount: "300000", gate: "1", pods: "99", unit: "--event-ttl=2h"})
 			u.applyNothing(t, "cp-1")
 		}},
 		{"used by a pod", u.tunedPod},
@@ -70,9 +67,7 @@ func TestSettings(t *testing.T) {
 				t.Fatal(err)
 			}
 			u.muster(t, "apply")
-			if got := u.effects(t); got != before {
-				t.Errorf("got %+v, want %+v", got, before)
-			}
+			u.hasEffects(t, before)
 			u.applyNothing(t, "cp-1")
 		}},
 		{"reset leaves nothing", func(t *testing.T) { u.reset(t, bare) }},
@@ -85,6 +80,19 @@ func TestSettings(t *testing.T) {
 
 // effects are what settings change.
 type effects struct{ mapCount, gate, pods, unit string }
+
+// hasEffects checks the settings right after an apply. A restarted kubelet is ready before it has updated its Node.
+func (u *user) hasEffects(t *testing.T, want effects) {
+	t.Helper()
+	got := u.effects(t)
+	if got.pods != want.pods {
+		u.kubectl(t, "wait", "--for=jsonpath={.status.capacity.pods}="+want.pods, "node/cp-1", "--timeout=30s")
+		got.pods = u.effects(t).pods
+	}
+	if got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
 
 func (u *user) effects(t *testing.T) effects {
 	t.Helper()
