@@ -30,8 +30,19 @@ func (c *Cluster) EtcdMembers(ctx context.Context) (etcd.MemberList, error) {
 
 // Members returns all members and how each one is.
 func (e Etcd) Members(ctx context.Context) (etcd.MemberList, error) {
-	_, list, err := e.survey(ctx)
-	return list, err
+	host, list, err := e.survey(ctx)
+	if err != nil || len(list.Members) != 1 || list.Members[0].Healthy || list.Members[0].Problem != "" {
+		return list, err
+	}
+	// A muster-etcd for a single control plane lists its member without the state.
+	health, err := runEtcd[etcd.Health](ctx, e.Runner, host, "health")
+	if health.Member == "" {
+		return etcd.MemberList{}, fmt.Errorf("read the health of etcd: %w", err)
+	}
+	m := &list.Members[0]
+	m.Healthy, m.Problem, m.Leader, m.Version = health.Healthy, health.Problem, health.LeaderID == m.ID, health.Version
+	m.DBSize, m.DBSizeInUse = health.DBSize, health.DBSizeInUse
+	return list, nil
 }
 
 // survey returns the members and the host that listed them.

@@ -5,6 +5,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -72,6 +74,36 @@ func TestEtcdAsksWhoAnswers(t *testing.T) {
 	}
 	if _, err := (cluster.Etcd{Runner: &database{}}).Members(t.Context()); err == nil {
 		t.Error("without hosts there is an answer")
+	}
+}
+
+// singleMember is a muster-etcd that lists no state. Its value is what `health` prints.
+type singleMember string
+
+func (health singleMember) Run(_ context.Context, _ string, argv ...string) ([]byte, error) {
+	if argv[1] == "members" {
+		return []byte(`{"members": [{"id": "a1", "name": "cp-1"}]}`), nil
+	}
+	if !strings.Contains(string(health), `"healthy": true`) {
+		return []byte(health), &remote.ExitError{Cmd: "muster-etcd", Code: 3}
+	}
+	return []byte(health), nil
+}
+
+func TestEtcdAsksFormerProgramForHealth(t *testing.T) {
+	members := func(health singleMember) (etcd.MemberList, error) {
+		return cluster.Etcd{Runner: health, Hosts: []string{"cp-1"}}.Members(t.Context())
+	}
+	for health, want := range map[singleMember]etcd.Member{
+		`{"member": "cp-1", "healthy": true, "leaderID": "a1", "version": "3.6.16"}`: {ID: "a1", Name: "cp-1", Healthy: true, Leader: true, Version: "3.6.16"},
+		`{"member": "cp-1", "problem": "no leader"}`:                                 {ID: "a1", Name: "cp-1", Problem: "no leader"},
+	} {
+		if list, err := members(health); err != nil || !reflect.DeepEqual(list.Members, []etcd.Member{want}) {
+			t.Errorf("%s: got %+v, %v", health, list, err)
+		}
+	}
+	if list, err := members(""); err == nil {
+		t.Errorf("without a report: got %+v", list)
 	}
 }
 

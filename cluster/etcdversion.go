@@ -112,8 +112,8 @@ func (s State) etcdChange(inv inventory.Inventory) (phase.Change, error) {
 	return change, nil
 }
 
-// UpgradeEtcd gives all members the later minor version of etcd that the bundle has, and changes
-// nothing else. Converge and Recover leave members with data their minor version.
+// UpgradeEtcd gives all members the later minor version of etcd that the bundle has, after it has
+// set up backups if there are none. Converge and Recover leave members with data their minor version.
 type UpgradeEtcd struct{}
 
 func (UpgradeEtcd) validate(inventory.Inventory) error { return nil }
