@@ -115,7 +115,7 @@ func copyAll(files []backup.Source, dir string) error {
 			return err
 		}
 		// systemd has bound the file when the service started. A later attempt would store former keys with newer data.
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 {
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 && !isInventory(files[i].Name) {
 			return backoff.Permanent(fmt.Errorf("%s was replaced during this run: `muster backup create` starts another one", files[i].Name))
 		}
 		data, err := os.ReadFile(files[i].Path)
@@ -129,6 +129,10 @@ func copyAll(files []backup.Source, dir string) error {
 	}
 	return nil
 }
+
+// isInventory reports whether a file is the copy of the inventory or of the files that it names.
+// Every edit that is applied replaces them, and the data can be restored with the former ones.
+func isInventory(name string) bool { return strings.HasPrefix(filepath.Base(name), "inventory") }
 
 // verify runs `muster-etcd verify`. etcd ends the process on data that it cannot use, and
 // its memory is free again afterwards.

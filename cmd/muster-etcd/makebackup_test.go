@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/templates"
 )
 
 // An open file stands for one that is bound into the service: both stay the former one.
@@ -28,5 +29,10 @@ func TestReplacedKeysAreNotStored(t *testing.T) {
 	}
 	if err := copyAll([]backup.Source{bound}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "encryption.json was replaced") {
 		t.Errorf("got %v", err)
+	}
+	for _, bound.Name = range []string{templates.InventoryPath, templates.InventoryFilesPath} {
+		if err := copyAll([]backup.Source{bound}, t.TempDir()); err != nil {
+			t.Errorf("a backup fails during an apply: %v", err)
+		}
 	}
 }
