@@ -87,7 +87,7 @@ func (a *Agent) reserve(ctx context.Context, r protocol.Request) ([]string, erro
 func (a *Agent) testService(ctx context.Context, r protocol.Request) (connectivity.Service, error) {
 	a.try.mu.Lock()
 	defer a.try.mu.Unlock()
-	s, created, err := pod.StartService(ctx, a.Host, r.As, r.Endpoints, r.Headless)
+	s, created, err := pod.CreateService(ctx, a.Host, r.As, connectivity.ServiceSpec{Endpoints: r.Endpoints, Nodes: r.Nodes, Headless: r.Headless})
 	a.try.services = append(a.try.services, s)
 	return created, err
 }

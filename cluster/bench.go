@@ -61,7 +61,7 @@ func benchNetwork(ctx context.Context, inv inventory.Inventory, hosts benched, n
 	if err != nil {
 		return Bench{}, err
 	}
-	b := bench{network: network{cluster: phases.Cluster{Inventory: inv}, hosts: hosts}, measuring: hosts, from: from, to: to}
+	b := bench{network: newNetwork(inv, hosts), measuring: hosts, from: from, to: to}
 	if underlay {
 		const pods = 3 // the server, and a client on each node
 		if err := b.reserve(ctx, pods); err != nil {
@@ -104,7 +104,7 @@ func ends(nodes []inventory.Host, names []string) (from, to inventory.Host, err 
 
 // bench is a measurement.
 type bench struct {
-	network
+	*network
 	measuring
 	from, to inventory.Host
 	results  []BenchPath

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
@@ -23,7 +24,7 @@ import (
 type connected interface {
 	Reserve(ctx context.Context, host string, as host.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error)
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
-	StartService(ctx context.Context, host string, as host.Credentials, endpoints []netip.Addr, headless bool) (connectivity.Service, error)
+	CreateService(ctx context.Context, host string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
 	Try(ctx context.Context, host string, attempts []connectivity.Attempt) ([]connectivity.Result, error)
 	EndPod(ctx context.Context, host string) error
 }
@@ -51,7 +52,7 @@ func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connec
 	if len(wanted.Nodes) == 0 {
 		return connectivity.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", ShortList(nodes))
 	}
-	n := &network{cluster: cluster, hosts: hosts}
+	n := newNetwork(inv, hosts)
 	if underlay {
 		if err := n.reserve(ctx, len(wanted.Nodes)); err != nil {
 			return connectivity.Report{}, errors.Join(err, n.end(ctx))
@@ -70,6 +71,13 @@ type network struct {
 	// reserved has addresses for test pods; it is nil if they get those of the pod network.
 	reserved chan connectivity.Reservation
 	creators []string // the control planes that were asked to create something
+
+	mu    sync.Mutex
+	nodes map[netip.Addr]string // of the test pods
+}
+
+func newNetwork(inv inventory.Inventory, hosts connected) *network {
+	return &network{cluster: phases.Cluster{Inventory: inv}, hosts: hosts, nodes: map[netip.Addr]string{}}
 }
 
 // reserve gives a number of test pods addresses of the machines' network.
@@ -151,6 +159,11 @@ func (n *network) StartPod(ctx context.Context, node string) connectivity.Pod {
 	if err != nil {
 		pod.Finding = cmp.Or(cannotTest(err), diagnose.Unreachable(err))
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, a := range pod.Addresses {
+		n.nodes[a] = node
+	}
 	return connectivity.Pod{Pod: pod, Absent: err != nil}
 }
 
@@ -161,7 +174,7 @@ func (n *network) StartService(ctx context.Context, endpoints []netip.Addr) (con
 
 func (n *network) startService(ctx context.Context, endpoints []netip.Addr, headless bool) (s connectivity.Service, err error) {
 	err = n.create(ctx, func(ctx context.Context, on string) (err error) {
-		s, err = n.hosts.StartService(ctx, on, n.cluster.AsAdmin(), endpoints, headless)
+		s, err = n.hosts.CreateService(ctx, on, n.cluster.AsAdmin(), connectivity.ServiceSpec{Endpoints: endpoints, Nodes: n.nodes, Headless: headless})
 		return err
 	})
 	return s, err

@@ -49,12 +49,17 @@ func (r *reaching) StartPod(_ context.Context, host string, reserved connectivit
 	return diagnose.Pod{Addresses: []netip.Addr{netip.MustParseAddr("10.244.0.7")}}, nil
 }
 
-func (r *reaching) StartService(_ context.Context, name string, as host.Credentials, _ []netip.Addr, headless bool) (connectivity.Service, error) {
+func (r *reaching) CreateService(_ context.Context, name string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
 	if r.errs[name] != nil || as.Cert == "" {
 		return connectivity.Service{}, errors.New("connection refused")
 	}
+	for _, a := range spec.Endpoints {
+		if spec.Nodes[a] == "" {
+			return connectivity.Service{}, fmt.Errorf("endpoint %s has no node", a)
+		}
+	}
 	r.server = name
-	if headless {
+	if spec.Headless {
 		return connectivity.Service{Name: "headless"}, nil
 	}
 	return connectivity.Service{Name: "test", Addresses: []netip.Addr{netip.MustParseAddr("10.96.0.77")}, NodePort: 30123, DiscardNodePort: 30124}, nil

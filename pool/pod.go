@@ -40,10 +40,18 @@ func (p *Pool) Try(ctx context.Context, name string, attempts []connectivity.Att
 	return call[[]connectivity.Result](ctx, p, name, protocol.Request{Op: protocol.OpTry, Attempts: attempts})
 }
 
-// StartService has a control plane create a Service for test pods, headless or of the type NodePort. It
-// exists until EndPod, or until the connection ends.
+// CreateService has a control plane create a Service for test pods. It exists until EndPod, or until
+// the connection ends.
+func (p *Pool) CreateService(ctx context.Context, name string, as api.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
+	r := protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: spec.Endpoints, Nodes: spec.Nodes, Headless: spec.Headless}
+	return call[connectivity.Service](ctx, p, name, r)
+}
+
+// StartService is CreateService for endpoints without nodes.
+//
+// Deprecated: Use CreateService.
 func (p *Pool) StartService(ctx context.Context, name string, as api.Credentials, endpoints []netip.Addr, headless bool) (connectivity.Service, error) {
-	return call[connectivity.Service](ctx, p, name, protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: endpoints, Headless: headless})
+	return p.CreateService(ctx, name, as, connectivity.ServiceSpec{Endpoints: endpoints, Headless: headless})
 }
 
 // Reserve has a control plane reserve addresses of the ranges for a number of test pods. They are reserved

@@ -54,7 +54,7 @@ const (
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
-	// Request.Endpoints, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
+	// Request.Endpoints, Nodes, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"
 	// Request.Ranges, Count, As -> []connectivity.Reservation; they exist until OpPodEnd or the session's end
 	OpReserve Op = "reserve"
@@ -102,6 +102,7 @@ type Request struct {
 	Service     *service.Aims            `json:",omitempty"`
 	Attempts    []connectivity.Attempt   `json:",omitempty"`
 	Endpoints   []netip.Addr             `json:",omitempty"` // with the servers of test pods
+	Nodes       map[netip.Addr]string    `json:",omitempty"` // of Endpoints
 	Headless    bool                     `json:",omitempty"`
 	Loads       []connectivity.Load      `json:",omitempty"`
 	Each        time.Duration            `json:",omitempty"` // for each value of a load

@@ -46,6 +46,15 @@ type Result struct {
 
 func (r Result) works() bool { return r.Cause == "" && r.MTU == r.Full }
 
+// ServiceSpec describes a Service for test pods.
+type ServiceSpec struct {
+	Endpoints []netip.Addr
+	// Nodes has the node of each endpoint. A proxy masquerades the connection of a pod to itself
+	// only if the endpoint names the proxy's node.
+	Nodes    map[netip.Addr]string
+	Headless bool // otherwise its type is NodePort
+}
+
 // Service is a Service whose endpoints are test pods. It is of the type NodePort, or headless.
 type Service struct {
 	Name      string       // in namespace kube-system

@@ -33,18 +33,24 @@ type Service struct {
 	slices []string
 }
 
-// StartService creates a Service for test pods, headless or of the type NodePort. Close deletes it, and
-// what there is of it after an error.
-func StartService(ctx context.Context, h *host.Host, as host.Credentials, endpoints []netip.Addr, headless bool) (*Service, connectivity.Service, error) {
+// CreateService creates a Service for test pods. Close deletes it, and what there is of it after an error.
+func CreateService(ctx context.Context, h *host.Host, as host.Credentials, spec connectivity.ServiceSpec) (*Service, connectivity.Service, error) {
 	s := &Service{host: h, as: as, name: NewName()}
-	created, err := s.create(ctx, endpoints, headless)
+	created, err := s.create(ctx, spec)
 	return s, created, err
+}
+
+// StartService is CreateService for endpoints without nodes.
+//
+// Deprecated: Use CreateService.
+func StartService(ctx context.Context, h *host.Host, as host.Credentials, endpoints []netip.Addr, headless bool) (*Service, connectivity.Service, error) {
+	return CreateService(ctx, h, as, connectivity.ServiceSpec{Endpoints: endpoints, Headless: headless})
 }
 
 // Name returns the name of the Service in namespace kube-system.
 func (s *Service) Name() string { return s.name }
 
-func (s *Service) create(ctx context.Context, endpoints []netip.Addr, headless bool) (connectivity.Service, error) {
+func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (connectivity.Service, error) {
 	if err := s.sweep(ctx); err != nil {
 		return connectivity.Service{}, fmt.Errorf("delete what an earlier test left: %w", err)
 	}
@@ -53,7 +59,7 @@ func (s *Service) create(ctx context.Context, endpoints []netip.Addr, headless b
 		map[string]any{"name": "discard", "protocol": "TCP", "port": connectivity.DiscardPort},
 	}
 	spec := map[string]any{"type": "NodePort", "ipFamilyPolicy": "PreferDualStack", "ports": ports}
-	if headless {
+	if wanted.Headless {
 		spec["type"], spec["clusterIP"] = "ClusterIP", "None"
 	}
 	answer, err := s.post(ctx, servicesPath, map[string]any{"apiVersion": "v1", "kind": "Service", "metadata": s.meta(s.name), "spec": spec})
@@ -65,7 +71,7 @@ func (s *Service) create(ctx context.Context, endpoints []netip.Addr, headless b
 		return connectivity.Service{}, err
 	}
 	owner := map[string]any{"apiVersion": "v1", "kind": "Service", "name": s.name, "uid": uid}
-	for kind, list := range byFamily(endpoints) {
+	for kind, list := range byFamily(wanted) {
 		name := s.name + "-" + strings.ToLower(kind)
 		meta := s.meta(name)
 		meta["ownerReferences"] = []any{owner}
@@ -107,15 +113,22 @@ func readService(answer []byte) (s connectivity.Service, uid string, err error) 
 	return s, created.Metadata.UID, nil
 }
 
+// endpoint is an entry of an EndpointSlice.
+type endpoint struct {
+	Addresses  []netip.Addr    `json:"addresses"`
+	Conditions map[string]bool `json:"conditions"`
+	NodeName   string          `json:"nodeName,omitempty"`
+}
+
 // byFamily returns endpoints by the address type of their slice.
-func byFamily(addresses []netip.Addr) map[string][]any {
-	all := map[string][]any{}
-	for _, a := range addresses {
+func byFamily(spec connectivity.ServiceSpec) map[string][]endpoint {
+	all := map[string][]endpoint{}
+	for _, a := range spec.Endpoints {
 		kind := "IPv6"
 		if a.Is4() {
 			kind = "IPv4"
 		}
-		all[kind] = append(all[kind], map[string]any{"addresses": []string{a.String()}, "conditions": map[string]bool{"ready": true}})
+		all[kind] = append(all[kind], endpoint{Addresses: []netip.Addr{a}, Conditions: map[string]bool{"ready": true}, NodeName: spec.Nodes[a]})
 	}
 	return all
 }

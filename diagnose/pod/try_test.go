@@ -68,7 +68,8 @@ func TestService(t *testing.T) {
 		}
 	}
 	endpoints := []netip.Addr{netip.MustParseAddr("10.244.1.7"), netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr("10.244.2.7")}
-	s, created, err := pod.StartService(t.Context(), w.Host, host.Credentials{}, endpoints, false)
+	spec := connectivity.ServiceSpec{Endpoints: endpoints, Nodes: map[netip.Addr]string{endpoints[0]: "w-1", endpoints[1]: "w-1", endpoints[2]: "w-2"}}
+	s, created, err := pod.CreateService(t.Context(), w.Host, host.Credentials{}, spec)
 	if got := fmt.Sprint(created, err); got != "{"+s.Name()+" [10.96.0.77 2001:db8:2::77] 30123 30124} <nil>" {
 		t.Fatalf("created %s", got)
 	}
@@ -77,7 +78,7 @@ func TestService(t *testing.T) {
 	}
 	for kind, want := range map[string]int{"ipv4": 2, "ipv6": 1} {
 		slice := w.API.Object(slices + "/" + s.Name() + "-" + kind)
-		if list, _ := slice["endpoints"].([]any); len(list) != want {
+		if list, _ := slice["endpoints"].([]any); len(list) != want || strings.Count(fmt.Sprint(list), "nodeName:w-") != want {
 			t.Errorf("the slice for %s: %v", kind, slice)
 		}
 	}
