@@ -87,6 +87,9 @@ func (s servers) protected(t *testing.T) {
 			}
 		}
 		s.sandboxed(t, m.Name)
+		if s.lab != nil && s.on(t, m.Name, "systemctl show --value -p NeedDaemonReload kubelet.service") != "no" {
+			t.Errorf("systemctl on %s warns of changed unit files", m.Name)
+		}
 	}
 	s.confined(t, "app=hello")
 	s.confined(t, "k8s-app=kube-dns")

@@ -79,7 +79,7 @@ func (s *Systemd) Restart(ctx context.Context, name string) error {
 	if err := s.reloadIfStale(ctx, conn, name); err != nil {
 		return err
 	}
-	if err := enable(ctx, conn, name); err != nil {
+	if err := s.enable(ctx, conn, name); err != nil {
 		return fmt.Errorf("enable %s: %w", name, err)
 	}
 	// systemd does not start a unit that has failed too often before it is reset.
@@ -106,9 +106,9 @@ func (s *Systemd) Restart(ctx context.Context, name string) error {
 
 // enable has a unit started at boot. Of another unit that starts it, too, systemd knows only after a
 // reload.
-func enable(ctx context.Context, conn *dbus.Conn, name string) error {
+func (s *Systemd) enable(ctx context.Context, conn *dbus.Conn, name string) error {
 	_, links, err := conn.EnableUnitFilesContext(ctx, []string{name}, false, true)
-	if err != nil {
+	if err != nil || len(links) == 0 {
 		return err
 	}
 	for _, link := range links {
@@ -116,7 +116,8 @@ func enable(ctx context.Context, conn *dbus.Conn, name string) error {
 			return conn.ReloadContext(ctx)
 		}
 	}
-	return nil
+	// Newer versions of systemd report every unit as changed on disk until the next reload.
+	return s.reloadIfStale(ctx, conn, name)
 }
 
 // reloadIfStale reloads all unit files if systemd has an older version of this one, or of
