@@ -87,6 +87,9 @@ func (s *session) check(ctx context.Context, hosts, ignore []string, output stri
 		if err := printWays(s.out, asked, have.Tried, have.Blocked); err != nil {
 			return err
 		}
+		if _, err := fmt.Fprint(s.out, firewallNote(s.Inventory, have)); err != nil {
+			return err
+		}
 	}
 	if text := s.AnnounceEncapsulation(have); text != "" {
 		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
 )
 
 // tryPorts has hosts connect to each other's ports, and logs that they do if it takes
@@ -69,6 +72,17 @@ func printWays(out io.Writer, hosts []string, tried, blocked []facts.Way) error 
 	t.Render()
 	_, err := fmt.Fprintln(out)
 	return err
+}
+
+// firewallNote explains blocked ports that are no error, or returns "".
+func firewallNote(inv inventory.Inventory, have cluster.State) string {
+	hosts := slices.DeleteFunc(preflight.Opening(inv, have.Facts), func(host string) bool {
+		return !slices.ContainsFunc(have.Blocked, func(w facts.Way) bool { return w.To == host })
+	})
+	if len(hosts) == 0 {
+		return ""
+	}
+	return paragraph("ufw or firewalld is active on "+cluster.ShortList(hosts)+": muster opens the ports there at the next init, join or apply.") + "\n\n"
 }
 
 // putAside puts aside what a check finds on hosts and muster can put aside.

@@ -6,8 +6,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/ports"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -28,6 +30,18 @@ func managesFirewall(inv inventory.Inventory, f facts.Facts) bool {
 // packet of another host until then.
 func opens(s subject) bool {
 	return managesFirewall(s.inventory, s.facts) && s.facts.System.Opened != s.rules().Added(s.host).Sum()
+}
+
+// Opening returns the hosts to whose ufw or firewalld the next run adds rules.
+func Opening(inv inventory.Inventory, all map[string]facts.Facts) []string {
+	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(inv) })
+	var hosts []string
+	for _, h := range inv.Hosts {
+		if opens(subject{inventory: inv, host: h, facts: all[h.Name], rules: rules}) {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	return hosts
 }
 
 // openBlocked is blocked for a host whose own firewall is not about to be opened.
