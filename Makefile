@@ -117,7 +117,7 @@ e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2
 
 .PHONY: certify
 certify: tools ## the life of a cluster on the bare machines of INVENTORY=FILE: reboots, installs and resets them
-	@test -f "$$INVENTORY" || { echo 'name an inventory file: make certify INVENTORY=FILE' >&2; exit 2; }
+	@test -f "$$INVENTORY" || { echo "no inventory file$${INVENTORY:+ $$INVENTORY}: run make certify INVENTORY=FILE" >&2; exit 2; }
 	$(GO) test -tags vm -count 1 -timeout 0 -v -run '^TestLife$$' ./e2e/scenarios -inventory "$$(realpath --no-symlinks "$$INVENTORY")"
 
 .PHONY: verify
