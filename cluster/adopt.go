@@ -126,7 +126,7 @@ func (g Adopt) Findings(c *Cluster, s State) ([]preflight.Finding, error) {
 
 func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	if s.Adopted() {
-		return plan.Plan{Cluster: c.Inventory.Cluster}, s.own(c.Inventory, c.Names())
+		return plan.Plan{Cluster: c.Inventory.Cluster}, nil
 	}
 	findings, err := g.Findings(c, s)
 	if err != nil {

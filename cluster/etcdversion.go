@@ -119,7 +119,7 @@ type UpgradeEtcd struct{}
 func (UpgradeEtcd) validate(inventory.Inventory) error { return nil }
 
 func (UpgradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := errors.Join(s.own(c.Inventory, c.Names()), s.etcdFits()); err != nil {
+	if err := s.etcdFits(); err != nil {
 		return plan.Plan{}, err
 	}
 	change, err := c.etcdUpgrade(s)

@@ -54,7 +54,7 @@ func (c *Cluster) Validate(g Goal) error {
 // the state leaves out are not part of the plan. Beside an error there may be a plan:
 // what would be done if the reason for the error were gone. It must not be run.
 func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
-	if err := c.Validate(g); err != nil {
+	if err := cmp.Or(c.Validate(g), s.identified(c.Inventory, g)); err != nil {
 		return plan.Plan{}, err
 	}
 	if _, continues := g.(Adopt); !continues {
@@ -131,7 +131,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(s.remaining(hosts)) == 0 {
 		return plan.Plan{}, s.Unreachable(hosts...)
 	}
-	if err := cmp.Or(s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
+	if err := cmp.Or(s.renamed(c.Inventory, c.Names()), s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), s.keepsKeys(c.Inventory), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
 		return plan.Plan{}, err
 	}
 	before := s
@@ -231,7 +231,7 @@ func (Reset) plan(c *Cluster, s State) (plan.Plan, error) {
 			p.Tasks = append(p.Tasks, leave.Reset(name))
 		}
 	}
-	return p, s.own(c.Inventory, c.Names())
+	return p, nil
 }
 
 // listed returns an error for each name that the inventory does not have.
@@ -264,15 +264,4 @@ func (s State) runs(inv inventory.Inventory) error {
 		}
 	}
 	return err
-}
-
-// own refuses hosts of other clusters.
-func (s State) own(inv inventory.Inventory, hosts []string) error {
-	var errs []error
-	for _, name := range hosts {
-		if has := s.Facts[name].Cluster; has != "" && has != inv.Cluster {
-			errs = append(errs, &ForeignError{name, has, inv.Cluster})
-		}
-	}
-	return errors.Join(errs...)
 }

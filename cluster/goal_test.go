@@ -103,7 +103,7 @@ func TestPlan(t *testing.T) {
 			state: func(s *cluster.State) { s.LeftOut["cp-1"] = errors.New("down"); delete(s.Facts, "cp-1") },
 		},
 		"a reset spares other clusters": {
-			goal: cluster.Reset{}, hosts: []string{"cp-1", "w-1", "w-2"}, err: &cluster.ForeignError{}, text: "w-1 belongs to cluster other",
+			goal: cluster.Reset{}, err: &cluster.ForeignError{}, text: "w-1 belongs to cluster other",
 			state: func(s *cluster.State) { s.Facts["w-1"] = facts.Facts{Cluster: "other"} },
 		},
 		"a host of another cluster is not removed": {

@@ -78,7 +78,7 @@ func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	rest := joined.without(g.Hosts)
-	err := errors.Join(s.runs(rest.Inventory), s.own(c.Inventory, g.Hosts), s.revocable())
+	err := errors.Join(s.runs(rest.Inventory), s.revocable())
 	if g.Dead {
 		err = errors.Join(err, s.known(c.Inventory, g.Hosts))
 	} else {
@@ -167,7 +167,7 @@ const initFirst = "the new machine has nothing to join: `muster restore BACKUP` 
 func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := []string{g.Host}
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.Unreachable(g.Host), s.own(c.Inventory, hosts), s.runs(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
+	if err := cmp.Or(s.Unreachable(g.Host), s.runs(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
 		return plan.Plan{}, err
 	}
 	if s.Facts[g.Host].Cluster != "" {
@@ -215,7 +215,7 @@ func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(by.ControlPlanes()) == 0 || s.runs(by.Inventory) != nil {
 		by = c // its own API server is the only one
 	}
-	if err := cmp.Or(s.runs(by.Inventory), s.own(c.Inventory, []string{g.Host}), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.runs(by.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	if slices.Contains(s.outside(c.Inventory), g.Host) {

@@ -33,7 +33,7 @@ func (g Recover) validate(inv inventory.Inventory) error {
 
 func (g Recover) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := errors.Join(s.Unreachable(g.Host), s.own(c.Inventory, names(c.Inventory.WithRole(inventory.Etcd)))); err != nil {
+	if err := s.Unreachable(g.Host); err != nil {
 		return p, err
 	}
 	alone := g.alone(s)

@@ -127,7 +127,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	if err := errors.Join(s.own(c.Inventory, c.Names()), g.unstopped(c, s), g.etcdReads(s)); err != nil {
+	if err := errors.Join(g.unstopped(c, s), g.etcdReads(s)); err != nil {
 		return plan.Plan{}, err
 	}
 	whole, err := all.Plan(c.phases(g.restored(s, server.Name, member.Name)))

@@ -74,7 +74,7 @@ func (c *Cluster) AssessDrains(ctx context.Context, s State) (State, error) {
 
 func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.runs(joined.Inventory), s.own(c.Inventory, c.Names()), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.runs(joined.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	hosts, err := g.hosts(c, s)

@@ -38,9 +38,6 @@ func secondSite(inv inventory.Inventory) error {
 
 func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := s.own(c.Inventory, c.Names()); err != nil {
-		return p, err
-	}
 	for _, name := range c.Names() {
 		if s.Facts[name].Cluster != "" {
 			return p, &RefusedError{name, fmt.Sprintf("is part of cluster %s, which runs at this site: `muster reset` ends it here", c.Inventory.Cluster)}
@@ -172,9 +169,6 @@ func (StandDown) validate(inventory.Inventory) error { return nil }
 
 func (g StandDown) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := s.own(c.Inventory, c.Names()); err != nil {
-		return p, err
-	}
 	if g.Servers {
 		if err := c.backsUp(s); err != nil {
 			return p, err

@@ -77,6 +77,8 @@ type Facts struct {
 	Restoring bool `json:",omitempty"`
 	Alone     bool `json:",omitempty"` // its controller manager works without a lease
 	Signs     bool `json:",omitempty"` // all keys that control planes share are here
+	// LostKeys are the files of those keys and of their CAs that a control plane lacks, below templates.PKIDir.
+	LostKeys []string `json:",omitempty"`
 	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.
 	Size int `json:",omitempty"`
 	// BackupRecipients are the public keys to which this control plane encrypts backups.

@@ -151,6 +151,7 @@ func TestGatherWhatOthersRelyOn(t *testing.T) {
 	w.Write("/var/lib/etcd/member/snap/db", 0o600, "")
 	for _, ca := range pki.CAs() {
 		w.Write(templates.PKIDir+"/"+ca.KeyFile(), 0o600, "key")
+		w.Write(templates.PKIDir+"/"+ca.CertFile(), 0o644, "certificate")
 	}
 	if got := facts.Gather(t.Context(), w.Host); got.Signs || got.Database {
 		t.Errorf("cut off: signs %t, database %t", got.Signs, got.Database)

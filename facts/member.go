@@ -65,7 +65,25 @@ func (g gatherer) controlPlane(ctx context.Context) {
 	}
 	g.facts.BackupRecipients = backup.Recipients
 	g.rotation()
-	g.facts.Signs = !slices.ContainsFunc(pki.Shared(), func(ca pki.CA) bool { return !g.exists(templates.PKIDir + "/" + ca.KeyFile()) })
+	g.sharedKeys(controllers)
+}
+
+// sharedKeys finds the keys that control planes share. controllers is the unit of the controller manager.
+func (g gatherer) sharedKeys(controllers string) {
+	g.facts.Signs = true
+	hadKeys := g.facts.Database || g.exists(templates.UnitDir+"/"+templates.APIServerService)
+	for _, ca := range pki.Shared() {
+		files := []string{ca.KeyFile(), ca.CertFile()}
+		if ca == pki.ServiceAccounts { // its public key follows from the private one
+			files = files[:1]
+		}
+		missing := slices.DeleteFunc(files, func(file string) bool { return g.exists(templates.PKIDir + "/" + file) })
+		g.facts.Signs = g.facts.Signs && len(missing) == 0
+		// Clusters of kubeadm and of early versions have yet to get a CA for kubelets.
+		if hadKeys && (ca != pki.KubeletServing || strings.Contains(controllers, ca.KeyFile())) {
+			g.facts.LostKeys = append(g.facts.LostKeys, missing...)
+		}
+	}
 }
 
 // rotation finds the CAs that are being replaced.

@@ -259,7 +259,7 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, &coder):
 		return coder.ExitCode()
-	case is[*cluster.ForeignError](err):
+	case is[*cluster.ForeignError](err), is[*cluster.RenamedError](err):
 		return exitPreflight
 	case cluster.Unreachable(err):
 		return exitUnreachable

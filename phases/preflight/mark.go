@@ -38,6 +38,16 @@ func Mark(inv inventory.Inventory, h inventory.Host) string {
 	return mark.String()
 }
 
+// HostName returns the name in the mark of a host, or "" without a mark.
+func HostName(mark string) string {
+	for line := range strings.Lines(mark) {
+		if name, ok := strings.CutPrefix(line, "host: "); ok {
+			return strings.TrimSpace(name)
+		}
+	}
+	return ""
+}
+
 // Network returns the network of pods and the node mask in the mark of a host.
 func Network(mark string) inventory.Network {
 	var n inventory.Network

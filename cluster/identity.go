@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/templates"
+)
+
+// RenamedError is a machine that has another name in the inventory than in its cluster. Pods, volumes
+// and members of etcd are found by the name and the machine by its address, so a plan would check
+// one host and change another.
+type RenamedError struct{ Host, Has string }
+
+func (e *RenamedError) Error() string {
+	return fmt.Sprintf("%s: the machine at this address is %s in the cluster: correct the name or the address in the inventory. "+
+		"To rename a host, run `muster remove %[2]s` before the edit and `muster join %[1]s` after it", e.Host, e.Has)
+}
+
+// identified refuses a goal if a machine is not the host that the inventory claims.
+func (s State) identified(inv inventory.Inventory, g Goal) error {
+	switch g.(type) {
+	case PutAside: // changes only machines without a mark
+		return nil
+	case Converge: // reports marks together with all other findings of preflight
+		return nil
+	}
+	return s.own(inv, names(inv.Hosts))
+}
+
+// own refuses hosts whose marks have another cluster or name than the inventory.
+func (s State) own(inv inventory.Inventory, hosts []string) error {
+	var errs []error
+	for _, name := range hosts {
+		if has := s.Facts[name].Cluster; has != "" && has != inv.Cluster {
+			errs = append(errs, &ForeignError{name, has, inv.Cluster})
+		}
+	}
+	return errors.Join(append(errs, s.renamed(inv, hosts))...)
+}
+
+// renamed refuses hosts of the cluster whose marks have another name. Unlike a finding, it cannot be ignored.
+func (s State) renamed(inv inventory.Inventory, hosts []string) error {
+	var errs []error
+	for _, name := range hosts {
+		f := s.Facts[name]
+		if marked := preflight.HostName(f.Mark); f.Cluster == inv.Cluster && marked != "" && marked != name {
+			errs = append(errs, &RenamedError{name, marked})
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// keepsKeys returns an error if the cluster has run, and no control plane has all of its CAs and the key
+// of service accounts. A plan would create new ones, which no client, token or backup matches.
+func (s State) keepsKeys(inv inventory.Inventory) error {
+	ran := false
+	for _, f := range s.Facts {
+		if f.Signs {
+			return nil
+		}
+		ran = ran || f.Database || f.Served
+	}
+	control := names(inv.WithRole(inventory.ControlPlane))
+	for _, name := range control {
+		if lost := s.Facts[name].LostKeys; ran && len(lost) > 0 {
+			return errors.Join(&RefusedError{name, fmt.Sprintf("has lost keys of the cluster (%s in %s), and no control plane that answers has all of them. "+
+				"New ones would lock out every client: put the files back, or run `muster backup download` and then `muster restore FILE`",
+				strings.Join(lost, ", "), templates.PKIDir)}, s.Unreachable(control...))
+		}
+	}
+	return nil
+}

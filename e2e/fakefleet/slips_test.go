@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/pki"
+)
+
+// installed returns a fleet that runs a cluster.
+func installed(t *testing.T, shape fakefleet.Shape) changing {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: shape.ControlPlanes, Workers: shape.Workers})
+	f := changing{fleet, t}
+	f.must(err)
+	t.Cleanup(func() { f.Close() })
+	f.must(f.Describe(shape))
+	f.reach(cluster.Converge{})
+	return f
+}
+
+func (f changing) reach(g cluster.Goal) {
+	f.t.Helper()
+	_, err := f.Reach(f.t.Context(), g)
+	f.must(err)
+}
+
+func (f changing) read(path string) string {
+	f.t.Helper()
+	text, err := os.ReadFile(path)
+	f.must(err)
+	return string(text)
+}
+
+// edit replaces texts in the inventory, and returns the function that undoes that.
+func (f changing) edit(oldNew ...string) (undo func()) {
+	write := func(text string) { f.must(os.WriteFile(f.InventoryPath(), []byte(text), 0o600)) }
+	before := f.read(f.InventoryPath())
+	write(strings.NewReplacer(oldNew...).Replace(before))
+	return func() { write(before) }
+}
+
+func TestNoGoalActsOnAMachineWithAnotherName(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 2})
+	first, second := f.Machines[1].Name, f.Machines[2].Name
+	for claimed, edit := range map[string][]string{"renamed": {second, "renamed"}, first: {first, second, second, first}} {
+		undo := f.edit(edit...)
+		for _, g := range []cluster.Goal{
+			cluster.Remove{Hosts: []string{claimed}}, cluster.Remove{Hosts: []string{second}, Dead: true}, cluster.Replace{Host: claimed},
+			cluster.Maintain{Host: claimed, On: true}, cluster.Rolling{Command: []string{"true"}}, cluster.Sample{}, cluster.RotateKeys{},
+			cluster.Converge{Ignore: []string{"unchangeable"}}, cluster.Reset{},
+		} {
+			_, err := f.Reach(t.Context(), g)
+			if !errors.As(err, new(*cluster.RenamedError)) || !strings.Contains(err.Error(), claimed+": the machine at this address is "+second) {
+				t.Fatalf("%#v with %s as %s: %v", g, second, claimed, err)
+			}
+		}
+		undo()
+	}
+	f.drifts("none")
+}
+
+var lostKeys = []string{".", "ca.crt", "ca.key", "sa.key", "etcd", "front-proxy-ca.crt", "kubelet-serving-ca.crt"}
+
+func TestLostKeysAreNotCreatedAgain(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	for _, file := range lostKeys {
+		path := filepath.Join(f.Machines[0].Root, phases.PKI(file))
+		f.must(os.Rename(path, path+".aside"))
+		if _, err := f.Reach(t.Context(), cluster.Converge{}); !strings.Contains(fmt.Sprint(err), "has lost keys of the cluster") {
+			t.Fatalf("without %s: %v", file, err)
+		}
+		f.must(os.Rename(path+".aside", path))
+	}
+	f.drifts("none")
+}
+
+func TestLostKeysAreCopiedFromAnotherControlPlane(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 3})
+	keys := func() (all string) {
+		for _, ca := range pki.Shared() {
+			all += f.read(filepath.Join(f.Machines[0].Root, phases.PKI(ca.KeyFile()))) + f.read(filepath.Join(f.Machines[0].Root, phases.PKI(ca.CertFile())))
+		}
+		return all
+	}
+	want := keys()
+	for _, file := range lostKeys {
+		f.must(os.RemoveAll(filepath.Join(f.Machines[0].Root, phases.PKI(file))))
+		f.reach(cluster.Converge{})
+		if keys() != want {
+			t.Fatalf("other keys after the loss of %s", file)
+		}
+	}
+}
