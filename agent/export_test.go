@@ -33,3 +33,6 @@ var PodNetworks = podNetworks
 
 // SendProbes and CaptureProbes use the network namespace of their thread.
 var SendProbes, CaptureProbes = sendProbes, captureProbes
+
+// SharedTypes are the file systems on which a reset deletes no data.
+var SharedTypes = sharedTypes

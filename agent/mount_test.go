@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/muster-project/muster/agent"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -205,5 +207,28 @@ func TestResetLeavesNamespacesOfOthers(t *testing.T) {
 	}
 	if !h.Exists(theirs) || h.Exists("/run/netns/cni-pod") {
 		t.Error("the wrong one was removed")
+	}
+}
+
+func TestResetDeletesNothingOnASharedFileSystem(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	agent.SharedTypes[unix.RAMFS_MAGIC] = "ramfs" // in place of NFS, for this process
+	for _, dir := range []string{"/srv/share", "/srv/share/old", "/srv/share/new", "/srv/link"} {
+		h := newHost(t)
+		mkdir(h, "/srv/share", 0o755)
+		if err := syscall.Mount("share", h.Host.Path("/srv/share"), "ramfs", 0, ""); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = syscall.Unmount(h.Host.Path("/srv/share"), syscall.MNT_DETACH) })
+		mkdir(h, "/srv/share/old", 0o755)
+		link(h, "/srv/link", "share/old")
+		h.mustApply(step.Directory{Path: dir, Mode: 0o755, Whole: true})
+		h.Write(dir+"/volume/file", 0o600, "of another node")
+		left := strings.Join(h.resetLeaves(), "\n")
+		if !h.Exists(dir+"/volume/file") || !strings.Contains(left, "other machines may share its file system (ramfs)") {
+			t.Errorf("%s: file exists: %t, left: %s", dir, h.Exists(dir+"/volume/file"), left)
+		}
 	}
 }

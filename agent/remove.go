@@ -16,7 +16,8 @@ import (
 )
 
 // remover removes trees and never crosses a mount point: a file system mounted in a tree
-// may be a share that other hosts use. Its mount point is kept, and added to left.
+// may be a share that other hosts use. Its mount point is kept, and added to left. For the same
+// reason it removes no tree that is on a shared file system itself.
 type remover struct {
 	left  []string
 	notes []string // on everything else that was not restored
@@ -47,6 +48,9 @@ func (r *remover) remove(ctx context.Context, path string) error {
 		return err
 	}
 	defer parent.Close()
+	if spared, err := r.spares(parent, path); spared || err != nil {
+		return err
+	}
 	return r.entry(ctx, parent, filepath.Base(path))
 }
 
@@ -61,6 +65,9 @@ func (r *remover) empty(ctx context.Context, path string, holds []string) error 
 		return err
 	}
 	defer dir.Close()
+	if spared, err := r.spares(dir, path); spared || err != nil {
+		return err
+	}
 	keep := make(map[string]bool, len(holds))
 	for _, name := range holds {
 		below, whole := strings.CutSuffix(name, "/")
