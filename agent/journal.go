@@ -53,6 +53,8 @@ func keyOf(t step.Touch) touchKey { return touchKey{t.Kind, t.Name} }
 
 // Entry is one line of the journal.
 type Entry struct {
+	// Format is increased, from 0, for an entry that older programs would undo wrongly.
+	Format int `json:",omitempty"`
 	Time   time.Time
 	Step   string
 	Before *Before `json:",omitempty"` // nil: the step was done
@@ -162,6 +164,9 @@ func ReadJournal(h *host.Host) ([]Entry, error) {
 		// Earlier versions appended to a line that was incomplete because of a full disk.
 		if i := bytes.LastIndex(line, []byte(`{"Time":`)); err != nil && i > 0 {
 			err = json.Unmarshal(line[i:], &e)
+		}
+		if err == nil {
+			err = e.understood()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: line %d: %w", journalPath(h), len(entries)+1, err)

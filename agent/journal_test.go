@@ -225,3 +225,13 @@ func FuzzJournal(f *testing.F) {
 		}
 	})
 }
+
+func TestJournalOfANewerVersionIsRefused(t *testing.T) {
+	for _, line := range []string{`{"Format":1}`, `{"Before":{"Kind":"partition","Name":"sda2"}}`} {
+		h := newHost(t)
+		h.Write(step.JournalPath, 0o600, line+"\n")
+		if _, err := agent.ReadJournal(h.Host); err == nil || !strings.Contains(err.Error(), "a newer muster") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}

@@ -39,6 +39,19 @@ func installed(entries []Entry) []Entry {
 	return entries[max(first, 0):]
 }
 
+// understood returns an error for an entry of a newer muster. A reset would skip it, and then delete the journal.
+func (e Entry) understood() error {
+	const next = "a newer muster has changed this host: use that version"
+	kinds := []step.TouchKind{step.TouchPath, step.TouchMoved, step.TouchSysctl, step.TouchUser, step.TouchUnit}
+	switch {
+	case e.Format > 0:
+		return fmt.Errorf("unknown format %d: %s", e.Format, next)
+	case e.Before != nil && !slices.Contains(kinds, e.Before.Kind):
+		return fmt.Errorf("unknown kind %q: %s", e.Before.Kind, next)
+	}
+	return nil
+}
+
 func (a *Agent) restore(ctx context.Context, b Before) error {
 	switch b.Kind {
 	case step.TouchPath:
