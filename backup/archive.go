@@ -128,6 +128,9 @@ func writeFile(out *tar.Writer, m Manifest, file File, from string) error {
 	return err
 }
 
+// maxDatabase is twice the largest quota of etcd that an inventory can have.
+const maxDatabase = 64 << 30
+
 // validate reports why a manifest cannot be that of a backup.
 func (m Manifest) validate() error {
 	if m.Schema != Schema {
@@ -135,6 +138,9 @@ func (m Manifest) validate() error {
 	}
 	if len(m.Files) == 0 || m.Files[0].Name != Database {
 		return fmt.Errorf("the first file is not %s", Database)
+	}
+	if size := m.Files[0].Size; size > maxDatabase {
+		return fmt.Errorf("its database has %d GiB, and the limit is %d GiB", size>>30, maxDatabase>>30)
 	}
 	names := map[string]bool{}
 	for _, file := range m.Files {

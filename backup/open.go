@@ -170,7 +170,10 @@ func unpack(r io.Reader) (*Archive, error) {
 	a, err := readTar(plain)
 	if err == nil {
 		// What follows the archive is read, so that the last block is verified.
-		_, err = io.Copy(io.Discard, plain)
+		var padding int64
+		if padding, err = io.Copy(io.Discard, io.LimitReader(plain, maxMemory)); padding == maxMemory {
+			err = fmt.Errorf("%d MiB or more follow its last file", maxMemory>>20)
+		}
 	}
 	return a, err
 }

@@ -68,6 +68,7 @@ func TestArchivesThatContradictTheirManifest(t *testing.T) {
 		"another content":    {[]entry{manifestOf(t, same), db, {"files/ca.key", "date"}}, "read /ca.key: its checksum differs"},
 		"another directory":  {[]entry{manifestOf(t, func(m *Manifest) { m.Files[1].Name = "/../x" }), db, key}, "want an absolute path"},
 		"an executable mode": {[]entry{manifestOf(t, func(m *Manifest) { m.Files[1].Mode |= 1 << 23 }), db, key}, "mode"},
+		"a huge database":    {[]entry{manifestOf(t, func(m *Manifest) { m.Files[0].Size = 65 << 30 }), db, key}, "the limit is 64 GiB"},
 		"too large":          {[]entry{manifestOf(t, func(m *Manifest) { m.Files[1].Size = maxMemory + 1 }), db, key}, "MiB of memory"},
 	} {
 		a, err := readTar(bytes.NewReader(archive(t, test.files...)))

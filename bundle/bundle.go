@@ -39,14 +39,21 @@ func Open(path string) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := fs.ReadFile(files, indexFile)
+	raw, err := readSmall(files, indexFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("open bundle %s: no index.json there; `muster bundle build --out %s` makes a bundle: %w", path, path, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open bundle %s: %w", path, err)
 	}
-	artifacts, err := readIndex(raw, func(blob string) ([]byte, error) { return fs.ReadFile(files, blobName(blob)) })
+	total := 0
+	artifacts, err := readIndex(raw, func(blob string) ([]byte, error) {
+		manifest, err := readSmall(files, blobName(blob))
+		if total += len(manifest); total > maxManifests {
+			return nil, fmt.Errorf("the manifests have more than %d MiB: download or build the bundle again", maxManifests>>20)
+		}
+		return manifest, err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open bundle %s: %w", path, err)
 	}

@@ -48,6 +48,27 @@ func openFiles(path string) (fs.FS, error) {
 	return packed, nil
 }
 
+// The index and the manifests are read before their signature is checked, and a zip archive may inflate
+// them a thousandfold.
+const (
+	maxDescription = 1 << 20 // bytes of one of them
+	maxManifests   = 32 << 20
+)
+
+// readSmall reads a file of a bundle that describes others.
+func readSmall(files fs.FS, name string) ([]byte, error) {
+	file, err := files.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, maxDescription+1))
+	if len(data) > maxDescription {
+		return nil, fmt.Errorf("%s is larger than %d MiB: muster has not written it; download or build the bundle again", name, maxDescription>>20)
+	}
+	return data, err
+}
+
 // Packed reports whether the bundle is a file that Pack wrote.
 func (b *Bundle) Packed() bool {
 	_, packed := b.files.(*zip.Reader)

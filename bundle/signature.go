@@ -22,14 +22,14 @@ const (
 // CheckSignature returns an error unless the bundle was signed with one of the
 // keys, which are public keys as authorized_keys has them.
 func (b *Bundle) CheckSignature(keys []string) error {
-	index, err := fs.ReadFile(b.files, indexFile)
+	index, err := readSmall(b.files, indexFile)
 	if err != nil {
 		return fmt.Errorf("check the signature of bundle %s: %w", b.path, err)
 	}
 	if sum(index) != b.index {
 		return fmt.Errorf("check the signature of bundle %s: it was changed just now: run the command again", b.path)
 	}
-	signature, err := fs.ReadFile(b.files, signatureFile)
+	signature, err := readSmall(b.files, signatureFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("bundle %s is not signed, and the inventory accepts signed bundles only: `ssh-keygen -Y sign -n %s -f KEY DIRECTORY/%s` signs the directory of a bundle (docs/bundle.md)",
 			b.path, SignatureNamespace, indexFile)

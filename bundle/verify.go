@@ -64,7 +64,7 @@ func (v *verifier) fault(artifact, path, format string, args ...any) {
 // fixed checks a file whose content is the same in every bundle.
 func (v *verifier) fixed(path, want string) {
 	v.expected[path] = true
-	got, err := fs.ReadFile(v.files, path)
+	got, err := readSmall(v.files, path)
 	if err != nil {
 		v.fault("", path, "%s", reason(err))
 	} else if string(got) != want {
@@ -74,7 +74,7 @@ func (v *verifier) fixed(path, want string) {
 
 func (v *verifier) index(b *Bundle) {
 	v.expected[indexFile] = true
-	raw, err := fs.ReadFile(v.files, indexFile)
+	raw, err := readSmall(v.files, indexFile)
 	if err != nil {
 		v.fault("", indexFile, "%s", reason(err))
 	} else if sum(raw) != b.index {
@@ -90,7 +90,7 @@ func (v *verifier) manifest(a Artifact) {
 	}
 	path := blobName(sum(raw).Hex)
 	v.expected[path] = true
-	got, err := fs.ReadFile(v.files, path)
+	got, err := readSmall(v.files, path)
 	if err != nil {
 		v.fault(a.Name, path, "%s", reason(err))
 	} else if sum(got) != sum(raw) {
