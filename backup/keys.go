@@ -126,6 +126,27 @@ func parseRecipient(key string) (age.Recipient, error) {
 	return nil, fmt.Errorf("%q: want age1..., ssh-ed25519 or ssh-rsa", key)
 }
 
+// ErrNoKey means that none of the private keys belongs to a recipient.
+var ErrNoKey = errors.New("no key on this computer opens it")
+
+// CheckKeys returns nil if one of the private keys opens the backup. The error is ErrNoKey, or that of a key
+// that fits and cannot be used, as without its passphrase.
+func (e Entry) CheckKeys(identities []age.Identity) error {
+	recipients, err := ParseRecipients(e.Recipients)
+	if err != nil {
+		return err
+	}
+	var header bytes.Buffer
+	if _, err := age.Encrypt(&header, recipients...); err != nil {
+		return err
+	}
+	_, err = age.Decrypt(&header, identities...)
+	if len(identities) == 0 || errors.As(err, new(*age.NoIdentityMatchError)) {
+		return fmt.Errorf("%w: it needs the private key of %s", ErrNoKey, strings.Join(e.Recipients, " or of "))
+	}
+	return err
+}
+
 // LoadIdentities reads the private keys of a file: that of age-keygen, or an SSH private
 // key, without a passphrase.
 func LoadIdentities(path string) ([]age.Identity, error) {

@@ -30,8 +30,10 @@ const maxMemory = 64 << 20
 // Archive is a backup whose content was verified.
 type Archive struct {
 	Manifest Manifest
-	database *os.File // without a name
-	others   map[string][]byte
+	// Recipients are the public keys to which it is encrypted.
+	Recipients []string
+	database   *os.File // without a name
+	others     map[string][]byte
 }
 
 // Open reads a backup to its end, and verifies everything, before it returns. The
@@ -63,7 +65,11 @@ func open(r io.Reader, identities []age.Identity) (*Archive, error) {
 	case err != nil:
 		return nil, errors.New("it was cut off")
 	}
-	decrypted, err := decrypt(in, identities)
+	var decrypted io.Reader
+	recipients, err := unlock(identities, func(all []age.Identity) (err error) {
+		decrypted, err = age.Decrypt(in, all...)
+		return err
+	})
 	if errors.As(err, new(keyError)) {
 		return nil, err
 	} else if err != nil {
@@ -80,37 +86,31 @@ func open(r io.Reader, identities []age.Identity) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.Recipients = recipients
 	return a, nil
 }
 
 // keyError is about the private keys, and not about the file.
 type keyError struct{ error }
 
-func decrypt(in io.Reader, identities []age.Identity) (plain io.Reader, err error) {
-	err = unlock(identities, func(all []age.Identity) (err error) {
-		plain, err = age.Decrypt(in, all...)
-		return err
-	})
-	return plain, err
-}
-
-// unlock calls open with the private keys. It returns a keyError if none of them fits.
-func unlock(identities []age.Identity, open func([]age.Identity) error) error {
+// unlock calls open with the private keys, and returns the public keys that the file names. The error is a
+// keyError if none of the private keys fits.
+func unlock(identities []age.Identity, open func([]age.Identity) error) (recipients []string, err error) {
 	header := &names{}
-	all := make([]age.Identity, 0, len(identities)+1)
+	all := []age.Identity{header} // age tries none after the one that fits
 	for _, identity := range identities {
 		all = append(all, &attempt{Identity: identity})
 	}
-	err := open(append(all, header))
+	err = open(all)
 	if errors.As(err, new(*age.NoIdentityMatchError)) {
-		return keyError{header.missing(identities)}
+		return nil, keyError{header.missing(identities)}
 	}
-	for _, identity := range all {
+	for _, identity := range all[1:] {
 		if failed := identity.(*attempt).err; failed != nil && err != nil {
-			return keyError{failed}
+			return nil, keyError{failed}
 		}
 	}
-	return err
+	return header.keys, err
 }
 
 // FileKey returns the key of one backup, from the beginning of its file. It opens that
@@ -119,7 +119,7 @@ func unlock(identities []age.Identity, open func([]age.Identity) error) error {
 func FileKey(begin io.Reader, identities ...age.Identity) (key []byte, err error) {
 	header, err := age.ExtractHeader(begin)
 	if err == nil {
-		err = unlock(identities, func(all []age.Identity) (err error) {
+		_, err = unlock(identities, func(all []age.Identity) (err error) {
 			key, err = age.DecryptHeader(header, all...)
 			return err
 		})

@@ -66,7 +66,7 @@ func parseName(name string) (fileName, bool) {
 // IsFile reports whether a file has the name of one of a backup's two files.
 func IsFile(name string) bool {
 	_, ok := parseName(name)
-	return ok
+	return ok && name == path.Base(name)
 }
 
 // Listing is what a store has of a cluster.

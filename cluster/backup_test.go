@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -32,6 +33,16 @@ func TestStatusOfBackups(t *testing.T) {
 		st := look(t, h)
 		if got := fmt.Sprintf("%+v", st.Hosts[0].Findings); st.Healthy != (test.want == "") || !strings.Contains(got, test.want) {
 			t.Errorf("%s: healthy %t, %s, want %q", name, st.Healthy, got, test.want)
+		}
+	}
+}
+
+func TestNameOfABackupStaysInItsDirectory(t *testing.T) {
+	for _, name := range []string{"../demo-20261222T010203Z-cp-1.backup", "demo-20261222T010203Z-/../../x.json", ".profile", ""} {
+		var b cluster.Backup
+		b.Backup.Name = name
+		if _, err := new(cluster.Cluster).SaveBackup(t.Context(), b, t.TempDir(), nil); err == nil || !strings.Contains(err.Error(), "invalid name") {
+			t.Errorf("%q: %v", name, err)
 		}
 	}
 }

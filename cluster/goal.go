@@ -219,7 +219,7 @@ func (g PutAside) plan(c *Cluster, s State) (plan.Plan, error) {
 }
 
 // Reset ends the cluster and returns all its hosts to what they were before the
-// install.
+// install. That deletes their backups: see Cluster.SaveBackups.
 type Reset struct{}
 
 func (Reset) validate(inventory.Inventory) error { return nil }

@@ -35,6 +35,9 @@ type Restore struct {
 	Network  inventory.Network // of the backup's cluster
 	// EncryptionKeys are the names of the backup's keys for Secrets.
 	EncryptionKeys []string
+	// Recipients are those of the backup. Later backups are encrypted to them too, unless the inventory or the
+	// control planes have others.
+	Recipients []string
 	// Run identifies this restore: letters, digits and points.
 	Run    string
 	Ignore []string // as of Converge
@@ -130,7 +133,12 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := errors.Join(g.unstopped(c, s), g.etcdReads(s)); err != nil {
 		return plan.Plan{}, err
 	}
-	whole, err := all.Plan(c.phases(g.restored(s, server.Name, member.Name)))
+	restored := c.phases(g.restored(s, server.Name, member.Name))
+	inherits := len(g.Recipients) > 0 && len(c.Inventory.Backup.Recipients) == 0 && !s.backsUp()
+	if inherits {
+		restored.BackupRecipients = g.Recipients
+	}
+	whole, err := all.Plan(restored)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -138,6 +146,9 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 		id(server, "cert", "authorities"), id(server, "cert", ""), id(member, "cert", ""),
 		id(member, "etcd", "install"), id(member, "etcd", ""),
 		id(server, "control-plane", "install"), id(server, "control-plane", "keys"), id(server, "control-plane", "events"), id(server, "control-plane", ""),
+	}
+	if inherits { // the next run reads them there
+		begins = append(begins, id(server, "backup", "inventory"), id(server, "backup", ""))
 	}
 	p := whole.Only(func(t plan.Task) bool {
 		h, _ := c.Inventory.Host(t.Host)

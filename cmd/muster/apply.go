@@ -23,6 +23,7 @@ type runFlags struct {
 	clusterFlags
 	output string
 	yes    bool // does not ask before a host loses a role
+	dryRun bool // of a restore
 	// installs is set by init and join, which begin with the warnings of check and end with a test of pods.
 	installs bool
 	// verify returns why a state must not be changed; it may be nil.
@@ -43,8 +44,8 @@ func newInitCommand(s streams) *cobra.Command {
 		Short: "Install the cluster of the inventory",
 
 		SuggestFor: []string{"create", "deploy", "install", "up"},
-		Long: "Checks the hosts, installs the cluster, tests a pod on every node, and adds it to your\n" +
-			"kubeconfig. Cut off or failed, the same command goes on where it stopped.",
+		Long: "Checks the hosts, installs the cluster, tests a pod on every node, creates a backup, and adds\n" +
+			"the cluster to your kubeconfig. Cut off or failed, the same command goes on where it stopped.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := flags.open(s, true)
@@ -55,6 +56,7 @@ func newInitCommand(s streams) *cobra.Command {
 			if err := c.converge(cmd.Context(), nil, cluster.Converge{Ignore: flags.ignore}, flags); err != nil {
 				return err
 			}
+			c.firstBackup(cmd.Context())
 			if flags.output == "json" {
 				c.out = s.err // what follows is for people
 			}

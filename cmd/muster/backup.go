@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"filippo.io/age"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
@@ -103,6 +104,7 @@ func ago(d time.Duration) string {
 func newBackupCreateCommand(s streams) *cobra.Command {
 	var flags clusterFlags
 	var to string
+	var keyFiles []string
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create and test a backup now", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -111,6 +113,10 @@ func newBackupCreateCommand(s streams) *cobra.Command {
 				return err
 			}
 			defer c.close()
+			keys, err := keysAtHand(cmd.Context(), keyFiles)
+			if err != nil {
+				return err
+			}
 			stop := c.logPending()
 			made, err := c.CreateBackup(cmd.Context())
 			stop()
@@ -123,12 +129,14 @@ func newBackupCreateCommand(s streams) *cobra.Command {
 			}
 			fmt.Fprintln(s.out)
 			if to == "" || !made.Restorable {
+				c.checkKey(&made, keys)
 				return err
 			}
-			return errors.Join(err, c.download(cmd.Context(), made, to))
+			return errors.Join(err, c.download(cmd.Context(), made, to, keys))
 		},
 	}
 	flags.add(cmd)
+	addKeys(cmd, &keyFiles)
 	cmd.Flags().StringVar(&to, "to", "", "directory to download it to")
 	return cmd
 }
@@ -136,6 +144,7 @@ func newBackupCreateCommand(s streams) *cobra.Command {
 func newBackupDownloadCommand(s streams) *cobra.Command {
 	var flags clusterFlags
 	var to string
+	var keyFiles []string
 	cmd := &cobra.Command{
 		Use: "download [BACKUP]", Short: "Download a backup, or the newest one that can be restored", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -144,13 +153,17 @@ func newBackupDownloadCommand(s streams) *cobra.Command {
 				return err
 			}
 			defer c.close()
+			keys, err := keysAtHand(cmd.Context(), keyFiles)
+			if err != nil {
+				return err
+			}
 			stop := c.logPending()
 			all, _, failed := c.Backups(cmd.Context())
 			stop()
 			for _, b := range all {
 				named := len(args) > 0 && strings.TrimSuffix(args[0], ".backup") == strings.TrimSuffix(b.Backup.Name, ".backup")
 				if named || len(args) == 0 && b.Restorable {
-					return c.download(cmd.Context(), b, to)
+					return c.download(cmd.Context(), b, to, keys)
 				}
 			}
 			if len(args) > 0 {
@@ -160,29 +173,60 @@ func newBackupDownloadCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
+	addKeys(cmd, &keyFiles)
 	cmd.Flags().StringVar(&to, "to", ".", "directory to download it to")
 	return cmd
 }
 
-// download writes a backup to a directory: completely, or not at all. It creates the directory.
-func (s *session) download(ctx context.Context, b cluster.Backup, dir string) error {
-	path := filepath.Join(dir, b.Backup.Name)
-	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("download %s: %w", b.Backup.Name, err)
-	}
-	file, err := atomicfile.Create(dir)
+// download saves a backup in a directory.
+func (s *session) download(ctx context.Context, b cluster.Backup, dir string, keys []age.Identity) error {
+	saved, err := s.SaveBackup(ctx, b, dir, keys)
 	if err != nil {
-		return fmt.Errorf("download %s: %w", b.Backup.Name, err)
-	}
-	defer file.Discard()
-	if err := s.Download(ctx, b, file); err != nil {
 		return err
 	}
-	if err := file.Commit(path, 0o600); err != nil {
-		return fmt.Errorf("download %s: %w", b.Backup.Name, err)
+	if saved.Untested == "" {
+		fmt.Fprintln(s.err, "The file was decrypted on this computer to test it.")
+	} else {
+		s.warnKey(saved.Untested)
 	}
-	_, err = fmt.Fprintf(s.out, "%s: `muster restore %[1]s` makes a cluster of it\n", path)
+	_, err = fmt.Fprintf(s.out, "%s: `muster restore %s` makes a cluster of it\n", saved.Path, quoted(saved.Path))
 	return err
+}
+
+// keysAtHand is backupIdentities for a command that works without a key: only a named one has to exist.
+func keysAtHand(ctx context.Context, named []string) ([]age.Identity, error) {
+	keys, err := backupIdentities(ctx, named)
+	if len(named) == 0 {
+		return keys, nil
+	}
+	return keys, err
+}
+
+// checkKey warns if none of the keys opens a backup, which may be nil.
+func (s *session) checkKey(b *cluster.Backup, keys []age.Identity) {
+	if b == nil {
+		return
+	}
+	if err := b.CheckKeys(keys); errors.Is(err, backup.ErrNoKey) {
+		s.warnKey(err.Error())
+	}
+}
+
+func (s *session) warnKey(reason string) {
+	s.warn("the backup cannot be restored from here: " + reason + ". --key names a key in another place. If no one has it, " +
+		"list your public key in `backup.recipients`, then run `muster apply` and `muster backup create`")
+}
+
+// firstBackup creates a backup of a cluster that has none. A failure is a warning, as the cluster works.
+func (s *session) firstBackup(ctx context.Context) {
+	if all, _, _ := s.Backups(ctx); len(all) > 0 {
+		return
+	}
+	if created, err := s.CreateBackup(ctx); err != nil {
+		s.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
+	} else {
+		fmt.Fprintf(s.err, "The first backup is on %s, and was restored to test it.\n", created.On)
+	}
 }
 
 // backupKeyPath is the private key with which this operator can open backups.
@@ -194,10 +238,11 @@ func backupKeyPath() (string, error) {
 	return filepath.Join(dir, "muster", "backup.key"), nil
 }
 
-// chooseBackupKey sets the key of backups where neither the inventory nor a control plane
+// chooseBackupKey sets the key of backups where neither the inventory, a control plane nor the backup of a restore
 // has one. It writes a new one to the operator's disk only for a run that changes hosts, or a saved plan.
-func (s *session) chooseBackupKey(have cluster.State) error {
-	if len(s.Inventory.Backup.Recipients)+len(have.BackupRecipients()) > 0 {
+func (s *session) chooseBackupKey(have cluster.State, g cluster.Goal) error {
+	restored, _ := g.(cluster.Restore)
+	if len(s.Inventory.Backup.Recipients)+len(have.BackupRecipients())+len(restored.Recipients) > 0 {
 		return nil
 	}
 	path, err := backupKeyPath()

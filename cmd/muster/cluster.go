@@ -245,7 +245,7 @@ func (s *session) prepare(ctx context.Context, hosts []string, g cluster.Goal) (
 	if have, err = s.Assess(ctx, have, g); err != nil {
 		return have, plan.Plan{}, err
 	}
-	if err := s.chooseBackupKey(have); err != nil {
+	if err := s.chooseBackupKey(have, g); err != nil {
 		return have, plan.Plan{}, err
 	}
 	p, err := s.Plan(have, g)

@@ -130,6 +130,6 @@ func (s *session) warnDisruption(have cluster.State, p plan.Plan) {
 // warn prints a warning, unless it is empty.
 func (s *session) warn(text string) {
 	if text != "" {
-		fmt.Fprintln(s.err, "warning:", text) //nolint:errcheck // a warning
+		fmt.Fprintln(s.err, foldWords("warning: "+text, columnsOf(s.err)))
 	}
 }

@@ -69,7 +69,7 @@ type driftJSON struct {
 
 func (s *session) drift(ctx context.Context) (driftJSON, error) {
 	defer s.logPending()()
-	_ = s.chooseBackupKey(cluster.State{}) // used only if the control planes have lost their configuration of backups
+	_ = s.chooseBackupKey(cluster.State{}, nil) // used only if the control planes have lost their configuration of backups
 	d, err := s.Drift(ctx, cluster.Converge{Drain: leave.Drain{Timeout: drainTimeout}})
 	return driftJSON{"muster/drift/v1", d}, err
 }

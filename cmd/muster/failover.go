@@ -281,7 +281,7 @@ func (s *session) removeFormerNodes(ctx context.Context, flags failoverFlags) er
 	}
 	fmt.Fprintf(s.err, "removing the nodes of the first site, so that their pods start here: %s\n", cluster.ShortList(nodes)) //nolint:errcheck // progress
 	// Volumes of local-path stay at the first site, and must not keep the second from starting.
-	if err := s.remove(ctx, cluster.Remove{Hosts: nodes, Dead: true, Drain: leave.Drain{DeleteLocalData: true}}, true); err != nil {
+	if err := s.remove(ctx, cluster.Remove{Hosts: nodes, Dead: true, Drain: leave.Drain{DeleteLocalData: true}}, lossFlags{yes: true}); err != nil {
 		return errors.Join(err, errors.New("the cluster has begun here, and still has nodes of the first site: run the same command again"))
 	}
 	return nil

@@ -29,7 +29,7 @@ func addDrain(cmd *cobra.Command, drain *leave.Drain) {
 
 func newRemoveCommand(s streams) *cobra.Command {
 	var flags clusterFlags
-	var yes bool
+	var loss lossFlags
 	var goal cluster.Remove
 	cmd := &cobra.Command{
 		Use:   "remove HOST...",
@@ -42,34 +42,31 @@ func newRemoveCommand(s streams) *cobra.Command {
 			"Afterwards take the hosts out of the inventory.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.open(s, true)
+			c, err := flags.open(s, !loss.dryRun)
 			if err != nil {
 				return err
 			}
 			defer c.close()
 			goal.Hosts = hosts
-			return c.remove(cmd.Context(), goal, yes)
+			return c.remove(cmd.Context(), goal, loss)
 		},
 	}
 	flags.add(cmd)
 	addDrain(cmd, &goal.Drain)
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	loss.add(cmd)
 	cmd.Flags().BoolVar(&goal.Dead, "dead", false, "the machines are off and will never answer: they are neither drained nor reset")
 	return cmd
 }
 
 // remove takes hosts out of the cluster.
-func (s *session) remove(ctx context.Context, g cluster.Remove, yes bool) error {
+func (s *session) remove(ctx context.Context, g cluster.Remove, flags lossFlags) error {
 	g.Hosts = slices.Compact(slices.Sorted(slices.Values(g.Hosts)))
 	if err := s.validate(g, g.Hosts, nil); err != nil {
 		return untouched(err)
 	}
-	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(g.Hosts, ", "), s.Inventory.Cluster)
+	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(s.withAddresses(g.Hosts), ", "), s.Inventory.Cluster)
 	if g.Drain.DeleteLocalData && !g.Dead {
 		question += " It deletes the volumes of local-path there, with their data."
-	}
-	if err := s.confirm(ctx, yes, question); err != nil {
-		return err
 	}
 	have, err := s.observeLeaving(ctx, g)
 	if !g.Dead && cluster.Unreachable(err) {
@@ -83,11 +80,13 @@ func (s *session) remove(ctx context.Context, g cluster.Remove, yes bool) error 
 	if err != nil {
 		return untouched(err)
 	}
-	if err := s.undo(ctx, p); err != nil {
-		return err
-	}
-	s.afterRemoval(g, have.Rotating())
-	return refuseLater(p)
+	return s.lose(ctx, flags, p, question, func(*lossJSON) error {
+		if err := s.undo(ctx, p); err != nil {
+			return err
+		}
+		s.afterRemoval(g, have.Rotating())
+		return refuseLater(p)
+	})
 }
 
 func (s *session) observeLeaving(ctx context.Context, g cluster.Remove) (cluster.State, error) {

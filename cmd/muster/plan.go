@@ -66,7 +66,7 @@ func (s *session) forecast(ctx context.Context, g cluster.Converge) (f cluster.F
 	if have, err = s.Assess(ctx, have, g); err != nil {
 		return f, err
 	}
-	if err := s.chooseBackupKey(have); err != nil {
+	if err := s.chooseBackupKey(have, g); err != nil {
 		return f, err
 	}
 	return s.Forecast(ctx, have, g)

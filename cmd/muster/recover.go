@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/plan"
 )
 
 func newRecoverCommand(s streams) *cobra.Command {
 	var flags clusterFlags
-	var yes bool
+	var loss lossFlags
 	cmd := &cobra.Command{
 		Use:   "recover HOST",
 		Short: "Go on with the data of one host after the quorum was lost for good",
@@ -23,20 +24,20 @@ func newRecoverCommand(s streams) *cobra.Command {
 			"While another member answers, or could be started, nothing is changed: a quorum loses no data.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.open(s, true)
+			c, err := flags.open(s, !loss.dryRun)
 			if err != nil {
 				return err
 			}
 			defer c.close()
-			return c.recoverEtcd(cmd.Context(), cluster.Recover{Host: hosts[0]}, yes)
+			return c.recoverEtcd(cmd.Context(), cluster.Recover{Host: hosts[0]}, loss)
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	loss.add(cmd)
 	return cmd
 }
 
-func (s *session) recoverEtcd(ctx context.Context, g cluster.Recover, yes bool) error {
+func (s *session) recoverEtcd(ctx context.Context, g cluster.Recover, flags lossFlags) error {
 	if err := s.validate(g, []string{g.Host}, nil); err != nil {
 		return untouched(err)
 	}
@@ -50,12 +51,14 @@ func (s *session) recoverEtcd(ctx context.Context, g cluster.Recover, yes bool) 
 		return untouched(err)
 	}
 	lost := g.Lost(s.Cluster, have)
-	if len(lost) > 0 {
-		question := fmt.Sprintf("This removes %s from etcd, which goes on with the data of %s. Writes that only the removed members had are lost.", strings.Join(lost, ", "), g.Host)
-		if err := s.confirm(ctx, yes, question); err != nil {
-			return err
-		}
+	question := fmt.Sprintf("This removes %s from etcd, which goes on with the data of %s. Writes that only the removed members had are lost.", strings.Join(lost, ", "), g.Host)
+	if len(lost) == 0 {
+		question, flags.yes = "etcd has no other member, so nothing is lost.", true
 	}
+	return s.lose(ctx, flags, p, question, func(*lossJSON) error { return s.runRecovery(ctx, g, p, lost) })
+}
+
+func (s *session) runRecovery(ctx context.Context, g cluster.Recover, p plan.Plan, lost []string) error {
 	if _, err := s.run(ctx, p); err != nil {
 		return err
 	}

@@ -3,13 +3,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,10 +19,17 @@ import (
 	"github.com/muster-project/muster/pool"
 )
 
+// resetFlags are those for the reset of a whole cluster.
+type resetFlags struct {
+	lossFlags
+	kube          kubeconfigFlags
+	keys          []string
+	deleteBackups bool
+}
+
 func newResetCommand(s streams) *cobra.Command {
 	var flags clusterFlags
-	var yes bool
-	var kube kubeconfigFlags
+	var reset resetFlags
 	cmd := &cobra.Command{
 		Use:   "reset [HOST...]",
 		Short: "Take the cluster away and return the hosts to what they were",
@@ -31,34 +37,34 @@ func newResetCommand(s streams) *cobra.Command {
 		SuggestFor: []string{"delete", "destroy", "down", "uninstall"},
 		Long: "Ends everything that runs in the cluster, deletes its data, replays the journal of\n" +
 			"each host backwards, and compares the host with how it was before the install.\n\n" +
+			"Before that it saves a new backup and the existing ones on this computer, from which\n" +
+			"`muster restore` continues the cluster. The content of volumes is in no backup.\n\n" +
 			"With names it takes these hosts out of the cluster, which goes on without them.\n" +
 			"Their pods end at once, and their volumes of local-path are deleted: `muster remove`\n" +
 			"moves pods away first. Afterwards take the hosts out of the inventory.",
 		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.open(s, true)
+			c, err := flags.open(s, !reset.dryRun)
 			if err != nil {
 				return err
 			}
 			defer c.close()
 			if len(hosts) > 0 {
-				return c.remove(cmd.Context(), cluster.Remove{Hosts: hosts, Drain: leave.Drain{DeleteLocalData: true}}, yes)
+				return c.remove(cmd.Context(), cluster.Remove{Hosts: hosts, Drain: leave.Drain{DeleteLocalData: true}}, reset.lossFlags)
 			}
-			return c.reset(cmd.Context(), kube, yes)
+			return c.reset(cmd.Context(), reset)
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&kube.path, "kubeconfig", "", "file to take the cluster from (default: as kubectl has it)")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().StringVar(&reset.kube.path, "kubeconfig", "", "file to take the cluster from (default: as kubectl has it)")
+	cmd.Flags().BoolVar(&reset.deleteBackups, "delete-backups", false, "save no backup on this computer: the reset cannot be undone")
+	addKeys(cmd, &reset.keys)
+	reset.add(cmd)
 	return cmd
 }
 
 // reset takes the whole cluster away. Hosts that cannot be reached are reported, and do
 // not keep the others from it.
-func (s *session) reset(ctx context.Context, kube kubeconfigFlags, yes bool) error {
-	question := fmt.Sprintf("This deletes cluster %s with all its data on %s, the volumes of local-path included.", s.Inventory.Cluster, plural(len(s.Inventory.Hosts), "host"))
-	if err := s.confirm(ctx, yes, question); err != nil {
-		return err
-	}
+func (s *session) reset(ctx context.Context, flags resetFlags) error {
 	s.LeaveOut = cluster.NotConnected
 	have, err := s.observe(ctx)
 	if err != nil {
@@ -68,12 +74,75 @@ func (s *session) reset(ctx context.Context, kube kubeconfigFlags, yes bool) err
 	if err != nil {
 		return untouched(err)
 	}
-	// The entries of the kubeconfig are found by the CA, which the reset deletes.
-	ca, caErr := s.Pool.Authority(ctx, pki.Kubernetes)
-	if err := errors.Join(s.undo(ctx, p), notReset(have)); err != nil || caErr != nil {
-		return err
+	question, err := s.resetQuestion(ctx, have, flags)
+	if err != nil {
+		return untouched(err)
 	}
-	return s.forget(kube, ca)
+	return s.lose(ctx, flags.lossFlags, p, question, func(result *lossJSON) error {
+		if !flags.deleteBackups {
+			if result.Backups, err = s.saveBackups(ctx, have, flags); err != nil {
+				return err
+			}
+		}
+		// The entries of the kubeconfig are found by the CA, which the reset deletes.
+		ca, caErr := s.Pool.Authority(ctx, pki.Kubernetes)
+		err := errors.Join(s.undo(ctx, p), notReset(have))
+		if err == nil && caErr == nil {
+			err = s.forget(flags.kube, ca)
+		}
+		if len(result.Backups) > 0 {
+			fmt.Fprintf(s.out, "To restore the cluster:\n  muster restore -f %s %s\n", quoted(s.file), quoted(result.Backups[0].Path))
+		}
+		return err
+	})
+}
+
+// resetQuestion describes the cluster, so that it is not taken for another one of the same name.
+func (s *session) resetQuestion(ctx context.Context, have cluster.State, flags resetFlags) (string, error) {
+	serves := "Its API does not answer."
+	if stock, err := s.Stock(ctx, have); err != nil {
+		s.warn(err.Error())
+	} else if stock != nil {
+		serves = fmt.Sprintf("It serves %s and %s.", plural(stock.Pods, "pod"), plural(stock.Volumes, "volume"))
+	}
+	backups := "Its backups on these hosts are deleted, too."
+	if !flags.deleteBackups {
+		dir, err := savedBackupsDir(s.Inventory.Cluster)
+		if err != nil {
+			return "", err
+		}
+		backups = fmt.Sprintf("Its backups are saved in %s first; they do not have the content of volumes.", dir)
+	}
+	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, the volumes of local-path included: %s.\n%s\n%s",
+		s.Inventory.Cluster, s.file, plural(len(s.Inventory.Hosts), "host"), cluster.ShortList(s.withAddresses(s.Names())), serves, backups), nil
+}
+
+// saveBackups keeps the backups of a cluster that is about to be reset. If that fails, a person is asked
+// and a script is warned.
+func (s *session) saveBackups(ctx context.Context, have cluster.State, flags resetFlags) ([]cluster.SavedBackup, error) {
+	dir, noDir := savedBackupsDir(s.Inventory.Cluster)
+	keys, err := keysAtHand(ctx, flags.keys)
+	if err := errors.Join(noDir, err); err != nil {
+		return nil, untouched(err)
+	}
+	saved, err := s.SaveBackups(ctx, have, dir, keys)
+	if len(saved) > 0 {
+		fmt.Fprintf(s.err, "%s saved in %s\n", plural(len(saved), "backup"), dir)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return saved, untouched(context.Cause(ctx))
+	case err == nil:
+		return saved, nil
+	}
+	s.warn("this reset may be impossible to undo: " + err.Error())
+	return saved, s.confirm(ctx, flags.yes || !s.attended(), "Reset nevertheless?")
+}
+
+// savedBackupsDir is where the backups of a cluster outlive it.
+func savedBackupsDir(name string) (string, error) {
+	data, err := userDir("XDG_DATA_HOME", "share")
+	return filepath.Join(data, "backups", name), err
 }
 
 // notReset returns an error for each host that a reset left out.
@@ -83,38 +152,6 @@ func notReset(have cluster.State) error {
 		errs = append(errs, &pool.HostError{Host: name, Err: fmt.Errorf("%w; it was NOT reset: run the same command again once it can be reached", have.LeftOut[name])})
 	}
 	return errors.Join(errs...)
-}
-
-// confirm has the person type the cluster's name: what follows cannot be
-// undone.
-func (s *session) confirm(ctx context.Context, yes bool, what string) error {
-	if yes {
-		return nil
-	}
-	return s.typed(ctx, what+" Type the cluster's name to go on: ", s.Inventory.Cluster)
-}
-
-// typed has the person type an answer to a question, and returns an error for any other one.
-func (s streams) typed(ctx context.Context, question, want string) error {
-	fmt.Fprint(s.err, question)
-	answer := make(chan string, 1)
-	go func() { // left behind when Ctrl-C comes first: a read cannot be taken back
-		line, err := bufio.NewReader(s.in).ReadString('\n')
-		if err != nil { // no answer has ended the line of the question
-			fmt.Fprintln(s.err)
-		}
-		answer <- strings.TrimSpace(line)
-	}()
-	select {
-	case <-ctx.Done():
-		fmt.Fprintln(s.err)
-		return cluster.ErrNothingChanged
-	case line := <-answer:
-		if line != want {
-			return errors.New("not confirmed; nothing was changed (--yes goes without asking)")
-		}
-	}
-	return nil
 }
 
 // forget takes the cluster out of the operator's kubeconfig.

@@ -48,7 +48,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 				return untouched(err)
 			}
 			defer archive.Close()
-			if _, err := os.Lstat(flags.file); errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Lstat(flags.file); errors.Is(err, fs.ErrNotExist) && !flags.dryRun {
 				if err := extractInventory(s, archive, flags.file, kube); err != nil {
 					return untouched(err)
 				}
@@ -57,7 +57,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 			if problem := archive.Manifest.Problem; !archive.Manifest.Restorable && !untested {
 				return untouched(fmt.Errorf("%s could not be restored when it was created: %s; use another backup, or --untested to try it", args[0], problem))
 			}
-			c, err := flags.open(s, true)
+			c, err := flags.open(s, !flags.dryRun)
 			if err != nil {
 				return err
 			}
@@ -70,7 +70,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 				return untouched(err)
 			}
 			before, err := c.restore(cmd.Context(), archive, former, flags, restoreQuestion)
-			if err != nil {
+			if err != nil || flags.dryRun {
 				return err
 			}
 			if err := c.joinOthers(cmd.Context(), before, flags); err != nil {
@@ -82,6 +82,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 	flags.add(cmd)
 	kube.add(cmd)
 	addKeys(cmd, &keys)
+	addDryRun(cmd, &flags.dryRun)
 	cmd.Flags().BoolVar(&untested, "untested", false, "use a backup that failed its test")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
 	return cmd
@@ -91,7 +92,7 @@ func newRestoreCommand(s streams) *cobra.Command {
 // question returns what has to be confirmed before. It returns the state before, for joinOthers.
 func (s *session) restore(ctx context.Context, a *backup.Archive, former inventory.Inventory, flags runFlags,
 	question func(cluster.Restore, cluster.State, time.Time) string) (cluster.State, error) {
-	g := cluster.Restore{Manifest: a.Manifest, Network: former.Network, Run: time.Now().UTC().Format("20060102T150405Z"), Ignore: flags.ignore}
+	g := cluster.Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: time.Now().UTC().Format("20060102T150405Z"), Ignore: flags.ignore}
 	var err error
 	if g.EncryptionKeys, err = encryptionKeys(a); err != nil {
 		return cluster.State{}, untouched(err)
@@ -107,6 +108,9 @@ func (s *session) restore(ctx context.Context, a *backup.Archive, former invento
 	}
 	if lost := cluster.LostAddons(former, s.Inventory); len(lost) > 0 {
 		s.warn(fmt.Sprintf("the backup has add-ons that are switched off, as %s does not have them: %s", s.file, strings.Join(lost, ", ")))
+	}
+	if flags.dryRun {
+		return have, s.lose(ctx, lossFlags{dryRun: true, output: flags.output}, p, question(g, have, time.Now()), nil)
 	}
 	if err := s.confirm(ctx, flags.yes, question(g, have, time.Now())); err != nil {
 		return have, err

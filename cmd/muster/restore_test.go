@@ -52,7 +52,7 @@ func saveBackup(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.saved.next = data
+	n.saved.next, n.saved.recipients = data, []string{recipient}
 }
 
 func TestBackupsAreListed(t *testing.T) {

@@ -100,7 +100,7 @@ func (s *session) rotateCA(ctx context.Context, f rotateFlags) error {
 		err = s.Runs(have)
 	}
 	if err == nil {
-		err = s.chooseBackupKey(have)
+		err = s.chooseBackupKey(have, nil)
 	}
 	if err != nil {
 		return untouched(err)

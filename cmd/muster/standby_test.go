@@ -69,9 +69,10 @@ func backupOf(data []byte) backup.Entry {
 
 // savedBackups are those of a control plane.
 type savedBackups struct {
-	next []byte // what the next run saves; without it that fails
-	all  []backup.Entry
-	last *backup.Run
+	next       []byte   // what the next run saves; without it that fails
+	recipients []string // of next
+	all        []backup.Entry
+	last       *backup.Run
 	// config is the file that the latest apply has written.
 	config string
 }
@@ -85,12 +86,12 @@ func (n *fakeNode) backups(c sshtest.Call) int {
 		return 0
 	}
 	if strings.HasPrefix(c.Line, "systemctl start ") {
-		run := backup.Run{Time: time.Now(), Problem: "etcd does not answer"}
-		if n.saved.next != nil {
-			made := backupOf(n.saved.next)
-			run.Backup, run.Problem, n.saved.all = &made, "", append([]backup.Entry{made}, n.saved.all...)
+		if n.saved.next == nil { // see saveBackup
+			return 1
 		}
-		n.saved.last = &run
+		made := backupOf(n.saved.next)
+		made.Recipients = n.saved.recipients
+		n.saved.all, n.saved.last = append([]backup.Entry{made}, n.saved.all...), &backup.Run{Time: time.Now(), Backup: &made}
 		return 0
 	}
 	_ = json.NewEncoder(c.Stdout).Encode(backup.Snapshots{Schema: backup.Schema, Backups: n.saved.all, LastRun: n.saved.last})

@@ -13,17 +13,26 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
-// stateDir creates a directory for the logs of a command, or for locks.
-func stateDir(names ...string) (string, error) {
-	state := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(state) {
+// userDir returns muster's directory in the one that an XDG variable names, or in its default below ~/.local.
+func userDir(variable, local string) (string, error) {
+	dir := os.Getenv(variable)
+	if !filepath.IsAbs(dir) {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("find the directory for logs and locks: %w: set XDG_STATE_HOME or HOME", err)
+			return "", fmt.Errorf("find muster's directory: %w: set %s or HOME", err, variable)
 		}
-		state = filepath.Join(home, ".local", "state")
+		dir = filepath.Join(home, ".local", local)
 	}
-	dir := filepath.Join(append([]string{state, "muster"}, names...)...)
+	return filepath.Join(dir, "muster"), nil
+}
+
+// stateDir creates a directory for the logs of a command, or for locks.
+func stateDir(names ...string) (string, error) {
+	state, err := userDir("XDG_STATE_HOME", "state")
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(append([]string{state}, names...)...)
 	return dir, os.MkdirAll(dir, 0o700)
 }
 

@@ -19,6 +19,7 @@ import (
 func newStatusCommand(s streams) *cobra.Command {
 	var flags clusterFlags
 	var output string
+	var keyFiles []string
 	cmd := &cobra.Command{
 		Use:   "status [HOST...]",
 		Short: "Show how the cluster and its hosts are",
@@ -32,6 +33,10 @@ func newStatusCommand(s streams) *cobra.Command {
 				return err
 			}
 			defer c.close()
+			keys, err := keysAtHand(cmd.Context(), keyFiles)
+			if err != nil {
+				return err
+			}
 			stop := c.logPending()
 			st, err := c.Status(cmd.Context())
 			stop()
@@ -41,6 +46,7 @@ func newStatusCommand(s streams) *cobra.Command {
 			st = st.Only(c.orAll(hosts))
 			c.warnUnlisted(st.Unlisted)
 			err = printAs(s.out, output, st, printStatus)
+			c.checkKey(st.Backup, keys)
 			if err == nil && !st.Healthy {
 				return fmt.Errorf("cluster %s is not healthy", c.Inventory.Cluster)
 			}
@@ -48,6 +54,7 @@ func newStatusCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
+	addKeys(cmd, &keyFiles)
 	addOutput(cmd, &output)
 	return cmd
 }

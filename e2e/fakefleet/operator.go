@@ -66,7 +66,7 @@ func (f *Fleet) Env() []string {
 	home := f.options.Dir
 	return []string{
 		"MUSTER_INVENTORY=" + f.InventoryPath(), "MUSTER_BUNDLE=" + f.BundlePath(), "KUBECONFIG=" + filepath.Join(home, "kubeconfig"),
-		"HOME=" + home, "XDG_CONFIG_HOME=" + home, "XDG_STATE_HOME=" + home, "XDG_CACHE_HOME=" + home, "SSH_AUTH_SOCK=",
+		"HOME=" + home, "XDG_CONFIG_HOME=" + home, "XDG_DATA_HOME=" + home, "XDG_STATE_HOME=" + home, "XDG_CACHE_HOME=" + home, "SSH_AUTH_SOCK=",
 	}
 }
 
