@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,22 @@ func ParseIn(in io.Reader, dir string) (Inventory, error) {
 	inv, err := parse(in, dir)
 	return inv.in(dir), err
 }
+
+// ParseStored is Parse for the copy in a backup or on a host, which was valid when it was applied. It accepts
+// a version of Kubernetes that muster no longer installs, and that version's settings of kubelet and scheduler.
+func ParseStored(text []byte) (Inventory, error) {
+	inv, err := Parse(bytes.NewReader(text))
+	var faults Faults
+	if !errors.As(err, &faults) || slices.ContainsFunc(faults, func(f Fault) bool { return !ofVersion.MatchString(f.Path) }) {
+		return inv, err
+	}
+	_, f, err := joined(text, "")
+	fillDefaults(&f)
+	return f.inventory(), err
+}
+
+// ofVersion matches the keys whose validity depends on the versions of Kubernetes that muster knows.
+var ofVersion = regexp.MustCompile(`^(kubernetes$|(scheduler|(hosts\[\d+\]\.)?kubelet)\b)`)
 
 func parse(in io.Reader, dir string) (Inventory, error) {
 	_, f, err := read(in, dir)

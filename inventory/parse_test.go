@@ -186,3 +186,21 @@ func BenchmarkParse1000Hosts(b *testing.B) {
 		}
 	}
 }
+
+func TestParseStoredAcceptsAFormerVersion(t *testing.T) {
+	const text = `apiVersion: muster/v1
+cluster: demo
+kubernetes: 1.34.9
+kubelet: {removedSince: true}
+hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]
+`
+	if _, err := inventory.Parse(strings.NewReader(text)); err == nil {
+		t.Error("Parse accepts it")
+	}
+	if inv, err := inventory.ParseStored([]byte(text)); err != nil || inv.Kubernetes != "1.34.9" || len(inv.Network.Pods) != 1 || len(inv.Hosts) != 1 {
+		t.Errorf("%+v, %v", inv, err)
+	}
+	if _, err := inventory.ParseStored([]byte(text + "shim: none\n")); err == nil {
+		t.Error("other faults are accepted")
+	}
+}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -28,7 +27,7 @@ func backupInventory(a *backup.Archive) (inventory.Inventory, error) {
 	if err != nil {
 		return inventory.Inventory{}, err
 	}
-	inv, err := inventory.Parse(bytes.NewReader(text))
+	inv, err := inventory.ParseStored(text)
 	if err != nil {
 		return inv, fmt.Errorf("the inventory of the backup: %w", err)
 	}
