@@ -101,6 +101,8 @@ type Converge struct {
 	Older bool
 	// DeleteData are add-ons that are switched off and whose data is deleted.
 	DeleteData []string
+	// DeleteBackups allows an outdated inventory to keep fewer backups; see Applied.
+	DeleteBackups bool
 	// StartStopped allows the start of a cluster that StandDown has stopped.
 	StartStopped bool
 	// Restored is set after Restore: add-ons get empty volumes on machines that lack theirs.
@@ -173,7 +175,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if findings := append(c.Findings(before, hosts, g.Ignore), impact...); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
-	return p, nil
+	return p, g.keepsBackups(s.Applied)
 }
 
 // Sample runs a Deployment whose Service answers on every node.

@@ -5,9 +5,11 @@ package cluster
 import (
 	"context"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
@@ -36,10 +38,14 @@ type record struct {
 
 func (c *Cluster) newRecord(p plan.Plan, next func(plan.Event)) *record {
 	begun := time.Now()
-	return &record{next: next, failed: make(map[string]bool), run: history.Run{
+	r := &record{next: next, failed: make(map[string]bool), run: history.Run{
 		ID: history.NewID(begun), Operator: pool.Name(), Command: c.Command, Version: version.Version, Begun: begun,
 		Outcome: history.Unfinished, Goal: p.Goal, Undoes: p.Undoes,
 	}}
+	if slices.ContainsFunc(p.Tasks, backup.CopiesInventory) {
+		r.run.Inventory = c.sourceSum()
+	}
+	return r
 }
 
 func (r *record) event(e plan.Event) {

@@ -30,7 +30,7 @@ type State struct {
 	Nodes map[string]diagnose.Node
 	// APIServers are the versions of those that answer, by host.
 	APIServers map[string]APIVersion
-	Impact     Impact    // of an upgrade; see Assess
+	Impact     Impact    // of an upgrade
 	Undo       UndoState // see Assess
 	// Members are those of etcd; nil if none listed them.
 	Members []etcd.Member
@@ -49,6 +49,10 @@ type State struct {
 	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see Assess.
 	Kubeadm *adopt.Objects
 
+	// Applied is nil unless another inventory was applied last.
+	Applied *Applied
+	// unassessed is why Observe has not read the Impact of an upgrade, or nil.
+	unassessed error
 	// rotation is what a plan makes of CAs; nil keeps the state that they are in.
 	rotation *phases.Rotation
 	// addonVolumes are those of phases.Cluster; see Assess.
@@ -76,10 +80,15 @@ func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
 	s, err := observeWithFirewalls(ctx, c.Pool, c.Inventory, c.LeaveOut, c.involved(hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
-	if err == nil {
-		c.Pool.Signer = c.phases(s).ControlPlane().Name
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	c.Pool.Signer = c.phases(s).ControlPlane().Name
+	s.Applied = c.applied(ctx, s)
+	if !s.silent() && s.Upgrades(c.Inventory) { // here, so that no caller upgrades without the checks
+		s.Impact, s.unassessed = c.impact(ctx, s)
+	}
+	return s, nil
 }
 
 // involved adds the hosts that have to answer for the named ones to be planned.

@@ -182,7 +182,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	if findings := c.Findings(s, c.Names(), g.Ignore); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
-	return p, p.Check()
+	return p, cmp.Or(Converge{}.keepsBackups(s.Applied), p.Check()) // or the other hosts could not join
 }
 
 // restoring returns an error if a restore has changed keys and was interrupted: with them, the former

@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"strings"
 
@@ -45,7 +44,7 @@ func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, 
 func (c *Cluster) Origin(g Converge) saved.Origin {
 	o := saved.Origin{
 		Cluster: c.Inventory.Cluster, Version: version.Version, Bundle: c.Pool.Bundle.Version(),
-		Inventory: fmt.Sprintf("%x", sha256.Sum256(c.Source)), Hosts: append([]string{}, g.Hosts...), Flags: []string{"--timeout=" + g.Drain.Timeout.String()},
+		Inventory: c.sourceSum(), Hosts: append([]string{}, g.Hosts...), Flags: []string{"--timeout=" + g.Drain.Timeout.String()},
 	}
 	for _, flag := range []struct {
 		set  bool
@@ -55,6 +54,7 @@ func (c *Cluster) Origin(g Converge) saved.Origin {
 		{g.Drain.DeleteUnmanaged, "--delete-unmanaged"},
 		{g.AcceptUpgrade, "--accept-upgrade"},
 		{len(g.DeleteData) > 0, "--delete-data=" + strings.Join(g.DeleteData, ",")},
+		{g.DeleteBackups, "--delete-backups"},
 		{g.StartStopped, "--start-stopped"},
 	} {
 		if flag.set {

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/phases/preflight"
 	sites "github.com/muster-project/muster/phases/standby"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/templates"
 )
 
 // Standby prepares the hosts of a second site: they get the cluster's programs and images,
@@ -98,6 +99,17 @@ func (c *Cluster) Continues(s State) (bool, error) {
 		}
 	}
 	return false, stopped
+}
+
+// FormerNodes returns the nodes of the first site that a failover has yet to remove. They leave before any
+// host of this site gets a kubelet: afterwards, a node that the inventory lacks is one of this site.
+func (c *Cluster) FormerNodes(s State) []string {
+	for _, f := range s.Facts {
+		if slices.Contains(f.Installed, templates.KubeletService) {
+			return nil
+		}
+	}
+	return Unlisted(c.Inventory, s.Nodes, s.Members)
 }
 
 // stoodDown returns an error if StandDown has stopped all control planes that answer: another site

@@ -63,7 +63,7 @@ type Impact struct {
 	APIs      map[string]apiuse.Report // by control plane
 }
 
-// Assess returns the state with the impact of a goal that upgrades the cluster, or accepts an
+// Assess returns the state with the impact of a goal that accepts an
 // upgrade, if an API server answers. After a restore it adds the volumes of add-ons. For an assessor it adds what that reads.
 func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err error) {
 	if a, is := g.(assessor); is {
@@ -75,13 +75,17 @@ func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err err
 			return s, err
 		}
 	}
-	if s.silent() || !s.Upgrades(c.Inventory) && (!is || !converge.accepts(s)) {
-		return s, nil
+	if is && !s.silent() && s.Impact.APIs == nil && (s.Upgrades(c.Inventory) || converge.accepts(s)) {
+		s.Impact, s.unassessed = c.impact(ctx, s)
+		return s, s.unassessed
 	}
-	var unread error
-	s, err = c.AssessDrains(ctx, s)
-	s.Impact.APIs, unread = c.Pool.APIUse(ctx, slices.Sorted(maps.Keys(s.APIServers)), c.phases(s).AsAdmin())
-	return s, errors.Join(err, unread)
+	return s, nil
+}
+
+func (c *Cluster) impact(ctx context.Context, s State) (Impact, error) {
+	s, err := c.AssessDrains(ctx, s)
+	apis, unread := c.Pool.APIUse(ctx, slices.Sorted(maps.Keys(s.APIServers)), c.phases(s).AsAdmin())
+	return Impact{s.Impact.Workloads, apis}, errors.Join(err, unread)
 }
 
 // accepts reports whether the API servers lose the APIs of an older version, to which the cluster
@@ -110,7 +114,7 @@ func (g Converge) removed(c *Cluster, s State) ([]preflight.Finding, error) {
 // returns no order if no version changes.
 func (g Converge) upgrade(c *Cluster, s State) (*all.Upgrade, []preflight.Finding, error) {
 	apis, err := g.removed(c, s)
-	if err != nil {
+	if err := cmp.Or(s.unassessed, err); err != nil {
 		return nil, nil, err
 	}
 	if !s.Upgrades(c.Inventory) {

@@ -81,6 +81,8 @@ type Facts struct {
 	LostKeys []string `json:",omitempty"`
 	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.
 	Size int `json:",omitempty"`
+	// Inventory describes the copy of the inventory that a control plane got last.
+	Inventory InventoryCopy `json:",omitzero"`
 	// BackupRecipients are the public keys to which this control plane encrypts backups.
 	BackupRecipients []string `json:",omitempty"`
 	// Kubernetes are the versions whose programs are installed, such as 1.36.3: the one that is
@@ -126,6 +128,12 @@ type Facts struct {
 	DropsPods bool `json:",omitempty"`
 	// Encapsulates reports whether the host has EncapsulationFile.
 	Encapsulates bool `json:",omitempty"`
+}
+
+// InventoryCopy describes the file templates.InventoryPath.
+type InventoryCopy struct {
+	SHA256  string
+	Written time.Time
 }
 
 // Delays are what a heartbeat between members of etcd has to allow for. 0 is not known.

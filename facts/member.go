@@ -4,6 +4,7 @@ package facts
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -64,6 +65,9 @@ func (g gatherer) controlPlane(ctx context.Context) {
 		g.facts.Problems = append(g.facts.Problems, fmt.Sprintf("%s: %v", templates.BackupConfigPath, err))
 	}
 	g.facts.BackupRecipients = backup.Recipients
+	if info, err := os.Stat(g.host.Path(templates.InventoryPath)); err == nil && info.Size() > 0 {
+		g.facts.Inventory = InventoryCopy{fmt.Sprintf("%x", sha256.Sum256([]byte(g.read(templates.InventoryPath)))), info.ModTime()}
+	}
 	g.rotation()
 	g.sharedKeys(controllers)
 }

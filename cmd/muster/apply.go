@@ -68,6 +68,7 @@ func newInitCommand(s streams) *cobra.Command {
 	}
 	flags.add(cmd)
 	kube.add(cmd)
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
 	return cmd
 }
 
@@ -83,6 +84,7 @@ func newApplyCommand(s streams) *cobra.Command {
 			"With the FILE of `muster plan -o FILE` it does exactly that. If anything has changed since, it lists what, and changes nothing; the exit code is 8 then.\n\n" +
 			"If the version of Kubernetes in the inventory has changed, all hosts are upgraded in turn, after a backup: each node is drained before. `muster rollback` returns to the version before.\n\n" +
 			"A bundle with the next minor version of etcd upgrades its members first, in a run of its own.\n\n" +
+			"What the inventory takes away, compared with the one that was applied last, is listed first, and a terminal is asked. " +
 			"A host that loses a role is drained, reset and installed again, after a question.\n\n" +
 			"Hosts that cannot be reached are left out and named; the exit code is 6 then. Without a quorum of etcd, and if this run cannot start one, nothing is changed.\n\n" +
 			"It also renews certificates that are due. Hosts do that themselves, too.",
@@ -121,6 +123,7 @@ func addConverge(cmd *cobra.Command, goal *cluster.Converge) {
 	addDrain(cmd, &goal.Drain)
 	cmd.Flags().BoolVar(&goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
 	cmd.Flags().StringSliceVar(&goal.DeleteData, "delete-data", nil, "delete the data of these `add-ons`, which are switched off")
+	cmd.Flags().BoolVar(&goal.DeleteBackups, "delete-backups", false, "allow an outdated inventory to keep fewer backups")
 	cmd.Flags().BoolVar(&goal.StartStopped, "start-stopped", false, "start a cluster that a switchover has stopped at this site; it must not run at the other one")
 }
 
@@ -145,6 +148,7 @@ func newJoinCommand(s streams) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
 	return cmd
 }
 
@@ -174,6 +178,7 @@ func newOnePhaseCommand(s streams, name, about string) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
 	return cmd
 }
 
@@ -190,6 +195,9 @@ func (s *session) converge(ctx context.Context, hosts []string, g cluster.Goal, 
 		return untouched(err)
 	}
 	if err := errors.Join(s.printWarnings(have, g, flags), s.announce(have, g)); err != nil {
+		return err
+	}
+	if err := s.confirmRemovals(ctx, have.Applied, g, flags); err != nil {
 		return err
 	}
 	var first plan.Report

@@ -267,7 +267,7 @@ func (s *session) removeFormerNodes(ctx context.Context, flags failoverFlags) er
 	if err != nil {
 		return err
 	}
-	nodes := cluster.Unlisted(s.Inventory, have.Nodes, have.Members)
+	nodes := s.FormerNodes(have)
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -87,7 +87,7 @@ func (f *fleetFlags) plan(ctx context.Context, s streams, clusters []fleet.Clust
 
 // summarize returns a forecast without the state of the hosts, and what would keep apply from beginning.
 func (s *session) summarize(f cluster.Forecast) (*clusterPlan, error) {
-	p := &clusterPlan{planJSON: newPlanJSON(f.Report), version: s.Inventory.Kubernetes, findings: unfit(f.Obstacle), backupKey: s.BackupKey != "", loses: cluster.Reinstalls(f.Plan)}
+	p := &clusterPlan{planJSON: forecastJSON(f), version: s.Inventory.Kubernetes, findings: unfit(f.Obstacle), backupKey: s.BackupKey != "", loses: cluster.Reinstalls(f.Plan)}
 	var from []string
 	for _, server := range f.State.APIServers {
 		if server.Version != s.Inventory.Kubernetes {
@@ -128,6 +128,9 @@ func printPlans(out io.Writer, all []answer[clusterPlan], waves map[string]strin
 		p := a.value
 		t.AppendRow(row(a.Name, wave, p.version, numberOr(p.changes(), "none"), numberOr(len(p.Restarts), "-"), numberOr(len(p.Drains), "-")))
 		findings = append(findings, ofCluster(a.Name, p.findings)...)
+		if away := p.Applied.TakesAway(); len(away) > 0 {
+			below.WriteString(wrap("", a.Name+": its inventory takes away: "+strings.Join(away, "; ")))
+		}
 		if p.loses != "" {
 			below.WriteString(wrap("", a.Name+": "+p.loses))
 		}

@@ -87,10 +87,11 @@ func (s *session) preview(ctx context.Context, g cluster.Converge, output planOu
 	s.warn(cluster.Reinstalls(f.Plan))
 	s.warnUnlisted(cluster.Unlisted(s.Inventory, f.State.Nodes, f.State.Members))
 	if output.format == "json" {
-		err = printPlanJSON(s.out, f.Report)
+		err = printJSON(s.out, forecastJSON(f))
 	} else {
 		err = printPlan(s.out, f.Report)
 	}
+	s.printApplied(f.State.Applied)
 	switch {
 	case output.file == "" || err != nil:
 	case f.Obstacle != nil:
@@ -136,6 +137,8 @@ type planJSON struct {
 	// Restarts are the hosts whose services restart, and Drains the nodes whose pods move before.
 	Restarts []string `json:"restarts"`
 	Drains   []string `json:"drains"`
+	// Applied is set if another inventory was applied last.
+	Applied *cluster.Applied `json:"applied,omitempty"`
 }
 
 func newPlanJSON(r plan.Report) planJSON {
@@ -151,6 +154,12 @@ func newPlanJSON(r plan.Report) planJSON {
 			p.Tasks = append(p.Tasks, plannedTask{t.Task.ID(), t.WouldChange, differences})
 		}
 	}
+	return p
+}
+
+func forecastJSON(f cluster.Forecast) planJSON {
+	p := newPlanJSON(f.Report)
+	p.Applied = f.State.Applied
 	return p
 }
 

@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/pool"
 )
 
 // installed returns a fleet that runs a cluster.
@@ -98,5 +101,64 @@ func TestLostKeysAreCopiedFromAnotherControlPlane(t *testing.T) {
 		if keys() != want {
 			t.Fatalf("other keys after the loss of %s", file)
 		}
+	}
+}
+
+func (f changing) observe() (s cluster.State) {
+	f.open(func(c *cluster.Cluster) {
+		var err error
+		s, err = c.Observe(f.t.Context())
+		f.must(err)
+	})
+	return s
+}
+
+func TestOutdatedInventoryIsNoticed(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	older := f.edit("backup: {", "api: {names: [api.example.org]}\nbackup: {keep: 20, copies: [{directory: /mnt/nas}], ")
+	if a := f.observe().Applied; a == nil || a.Outdated || a.Problem != "" || len(a.TakesAway()) > 0 {
+		t.Fatalf("a file that only adds: %+v", a)
+	}
+	f.reach(cluster.Converge{})
+	f.edit("keep: 20", "keep: 12") // an edit needs no consent
+	f.reach(cluster.Converge{})
+
+	older()
+	want := []string{"copies of backups in /mnt/nas", "the API's name api.example.org", "up to 4 backups on each control plane, as 8 are kept instead of 12"}
+	if a := f.observe().Applied; !slices.Equal(a.TakesAway(), want) || !a.Outdated || a.Operator != pool.Name() {
+		t.Errorf("%+v, want %q", a, want)
+	}
+	for _, g := range []cluster.Converge{{}, {Hosts: []string{f.Machines[1].Name}}, {Phase: "backup"}} {
+		if _, err := f.Reach(t.Context(), g); !strings.Contains(fmt.Sprint(err), "--delete-backups") {
+			t.Fatalf("%+v: %v", g, err)
+		}
+	}
+	f.reach(cluster.Converge{DeleteBackups: true})
+	if a := f.observe().Applied; a != nil {
+		t.Errorf("after it was applied: %+v", a)
+	}
+}
+
+func TestAHostThatTheFileLacksIsNamedAndNoFormerNode(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 2})
+	f.must(f.Describe(fakefleet.Shape{ControlPlanes: 1, Workers: 1}))
+	s := f.observe()
+	if got := s.Applied.TakesAway(); len(got) != 1 || !strings.HasPrefix(got[0], "host "+f.Machines[2].Name) {
+		t.Errorf("takes away %q", got)
+	}
+	f.open(func(c *cluster.Cluster) {
+		if nodes := c.FormerNodes(s); len(nodes) > 0 {
+			t.Errorf("a repeated failover would remove %q", nodes)
+		}
+	})
+}
+
+func TestObserveReadsTheImpactOfAnUpgrade(t *testing.T) {
+	shape := fakefleet.Shape{ControlPlanes: 1, Workers: 1}
+	f := installed(t, shape)
+	shape.Kubernetes = kubernetes.Releases()[0].Version
+	f.must(f.Describe(shape))
+	if impact := f.observe().Impact; len(impact.APIs) != 1 {
+		t.Errorf("a program that does not call Assess plans with %+v", impact)
 	}
 }

@@ -21,6 +21,8 @@ type Run struct {
 	Outcome  Outcome   `json:"outcome"`
 	// Goal is that of the plan, see plan.Plan.
 	Goal string `json:"goal,omitempty"`
+	// Inventory is the SHA-256 checksum of the inventory, if the run has applied one.
+	Inventory string `json:"inventory,omitempty"`
 	// Undoes are the IDs of the runs that this one undoes, oldest first.
 	Undoes []string `json:"undoes,omitempty"`
 	// Changed is how many steps have changed something, or have begun to, and Hosts are where, sorted.

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/templates"
+)
+
+// Applied compares the inventory with another one that was applied last.
+type Applied struct {
+	When     time.Time `json:"when"`
+	Operator string    `json:"operator,omitempty"` // user@computer; empty if the hosts have no record
+	// Outdated reports whether the inventory is, byte for byte, one that was applied before that one.
+	Outdated bool `json:"outdated"`
+	// Removes is what the inventory takes away, and Deletes the backups that it keeps no longer.
+	Removes []string `json:"removes,omitempty"`
+	Deletes []string `json:"deletes,omitempty"`
+	// Problem is why the comparison is incomplete.
+	Problem string `json:"problem,omitempty"`
+}
+
+// TakesAway returns Removes and Deletes. a may be nil.
+func (a *Applied) TakesAway() []string {
+	if a == nil {
+		return nil
+	}
+	return slices.Concat(a.Removes, a.Deletes)
+}
+
+// Origin returns when the other inventory was applied, and by whom.
+func (a *Applied) Origin() string {
+	return strings.TrimSuffix("on "+utcMinute(a.When)+" by "+a.Operator, " by ")
+}
+
+func (c *Cluster) sourceSum() string { return fmt.Sprintf("%x", sha256.Sum256(c.Source)) }
+
+// applied returns nil if the newest copy on a control plane is this inventory, or if there is none.
+func (c *Cluster) applied(ctx context.Context, s State) *Applied {
+	var newest facts.InventoryCopy
+	var on string
+	for _, name := range c.ControlPlanes() {
+		if f := s.Facts[name]; f.Cluster == c.Inventory.Cluster && f.Inventory.Written.After(newest.Written) {
+			newest, on = f.Inventory, name
+		}
+	}
+	if on == "" || newest.SHA256 == c.sourceSum() {
+		return nil
+	}
+	a := &Applied{When: newest.Written}
+	records, unrecorded := c.Pool.History(ctx, []string{on}, "")
+	runs := history.Merge(records)
+	with := func(sum string) int {
+		return slices.IndexFunc(runs, func(r history.Run) bool { return r.Inventory == sum })
+	}
+	if last := with(newest.SHA256); last >= 0 {
+		a.When, a.Operator, a.Outdated = runs[last].Begun, runs[last].Operator, with(c.sourceSum()) > last
+	}
+	var former inventory.Inventory
+	text, err := c.Pool.Run(ctx, on, "cat", templates.InventoryPath)
+	if err == nil {
+		former, err = inventory.ParseStored(text)
+	}
+	if err == nil {
+		a.Removes, a.Deletes = s.removed(former, c.Inventory), fewerBackups(former.Backup, c.Inventory.Backup)
+	}
+	if err := errors.Join(err, unrecorded); err != nil {
+		a.Problem = fmt.Sprintf("read %s on %s: %v", templates.InventoryPath, on, err)
+	}
+	return a
+}
+
+// removed returns what a former inventory provides and the present one does not.
+func (s State) removed(former, present inventory.Inventory) []string {
+	if len(present.Backup.Recipients) == 0 { // the control planes keep theirs
+		former.Backup.Recipients = nil
+	} else {
+		former.Backup.Recipients = s.BackupRecipients()
+	}
+	kept := provided(present)
+	all := slices.DeleteFunc(provided(former), func(one string) bool { return slices.Contains(kept, one) })
+	former = former.Indexed()
+	for _, name := range Unlisted(present.Indexed(), s.Nodes, s.Members) {
+		if _, listed := former.Host(name); listed {
+			all = append(all, "host "+name+", which is still in the cluster")
+		}
+	}
+	return all
+}
+
+// provided names the parts of an inventory on which users and their pods depend.
+func provided(inv inventory.Inventory) []string {
+	var all []string
+	add := func(kind string, names ...string) {
+		for _, name := range names {
+			if name != "" {
+				all = append(all, kind+" "+name)
+			}
+		}
+	}
+	for _, a := range inv.Addons {
+		add("add-on", a.Name)
+	}
+	for _, c := range inv.Backup.Copies {
+		add("copies of backups in", place(c))
+	}
+	add("access to new backups for", inv.Backup.Recipients...)
+	for _, address := range inv.API.VIP {
+		add("the API's address", address.String())
+	}
+	add("the API's name", inv.API.Names...)
+	add("logins by", inv.API.OIDC.Issuer)
+	add("mirrors of", slices.Sorted(maps.Keys(inv.Registries.Mirrors))...)
+	for _, server := range inv.Registries.Servers {
+		add("the settings for registry", server.Name)
+	}
+	return all
+}
+
+func place(c inventory.BackupCopy) string { return c.Directory + c.SFTP + c.S3 }
+
+// fewerBackups returns where the present settings keep fewer backups than the former ones.
+func fewerBackups(former, present inventory.Backup) []string {
+	var all []string
+	compare := func(where string, had, has int) {
+		if has < had {
+			all = append(all, fmt.Sprintf("up to %d backups %s, as %d are kept instead of %d", had-has, where, has, had))
+		}
+	}
+	compare("on each control plane", former.Keep, present.Keep)
+	for _, had := range former.Copies {
+		for _, has := range present.Copies {
+			if place(had) == place(has) {
+				compare("of each control plane in "+place(has), cmp.Or(had.Keep, former.Keep), cmp.Or(has.Keep, present.Keep))
+			}
+		}
+	}
+	return all
+}
+
+// keepsBackups refuses an outdated inventory that would delete backups.
+func (g Converge) keepsBackups(a *Applied) error {
+	if a == nil || !a.Outdated || len(a.Deletes) == 0 || g.DeleteBackups {
+		return nil
+	}
+	return &RefusedError{"the inventory", fmt.Sprintf("is older than the one that was applied %s, and would delete %s: "+
+		"use the newer one, which is %s on the control planes, raise `backup.keep`, or run `muster apply --delete-backups`", a.Origin(), strings.Join(a.Deletes, "; "), templates.InventoryPath)}
+}
