@@ -159,3 +159,36 @@ func TestAFirstStartThatWasCut(t *testing.T) {
 	start(t, c).waitReady()
 	voters(t, c, "m1")
 }
+
+func TestAnOlderCopyOfTheDataIsReplaced(t *testing.T) {
+	t.Parallel()
+	all := cluster(t, etcdtest.NewCA(t), "m1", "m2", "m3")
+	c, older := all[2].c, filepath.Join(t.TempDir(), "member")
+	all[2].stopNow()
+	if err := os.CopyFS(older, os.DirFS(c.DataDir+"/member")); err != nil {
+		t.Fatal(err)
+	}
+	all[2] = start(t, c).waitReady()
+	if _, err := member.MoveLeader(t.Context(), c, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		if _, err := all[2].client().Put(t.Context(), "confirmed", "later"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all[2].stopNow()
+	remove(t, c.DataDir+"/member")
+	if err := os.Rename(older, c.DataDir+"/member"); err != nil {
+		t.Fatal(err)
+	}
+	if first := startProcess(t, c, ""); first.Wait() == nil || first.ProcessState.ExitCode() != 2 {
+		t.Fatalf("want raft's panic, got %s", first.ProcessState)
+	}
+	all[2] = start(t, c).waitReady()
+	voters(t, c, "m1", "m2", "m3")
+	one(t, filepath.Join(c.DataDir, "member.damaged-*/snap/db"))
+	if got, err := all[2].client().Get(t.Context(), "confirmed"); err != nil || got.Count != 1 {
+		t.Errorf("%v, %v", got, err)
+	}
+}

@@ -75,6 +75,10 @@ func (r runner) serve(ctx context.Context) error {
 // once runs the member until it ends. The error is a damage if the member's data have
 // to be replaced.
 func (r runner) once(ctx context.Context) error {
+	// The mark counts once: if the others lack a quorum now, a new leader can still repair the log.
+	if os.Remove(rewoundMark(r.c.DataDir)) == nil {
+		return damaged("its log lacks entries that it has confirmed, as in an older copy of its disk")
+	}
 	_, err := os.Stat(startMark(r.c.DataDir))
 	data, err := inspect(r.c.DataDir, err == nil)
 	if err != nil {
@@ -103,6 +107,9 @@ func (r runner) once(ctx context.Context) error {
 
 func (r runner) start(begin beginning) (*embed.Etcd, error) {
 	cfg, err := embedded(r.c, begin)
+	if err == nil {
+		err = markRewound(cfg)
+	}
 	if err != nil {
 		return nil, err
 	}
