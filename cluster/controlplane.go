@@ -79,6 +79,7 @@ func (l *look) explainControlPlane() {
 				continue
 			}
 			l.host(h.Name).foundFirst(diagnose.Member(l.status.Etcd.Members[i]))
+			l.host(h.Name).found(diagnose.Database(l.status.Etcd.Members[i]))
 		}
 	}
 	l.explainAPIServers()

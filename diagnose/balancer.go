@@ -95,6 +95,18 @@ func Member(m etcd.Member) *Finding {
 	return found("etcd-member", "its member of etcd "+m.Problem)
 }
 
+// Database is the finding that a member of etcd has an alarm or is nearly full, or nil.
+func Database(m etcd.Member) *Finding {
+	switch warning := m.Warning(); {
+	case warning == "":
+		return nil
+	case slices.ContainsFunc(m.Alarms, func(alarm string) bool { return alarm != etcd.NoSpace }):
+		return found("etcd-member", "its member of etcd "+warning)
+	default:
+		return found("etcd-full", "its member of etcd "+warning)
+	}
+}
+
 // NoMember is the finding that a host that should have a member of etcd has none.
 func NoMember() *Finding {
 	return found("etcd-member", "etcd has no member on this host")

@@ -118,6 +118,8 @@ var faults = FaultTable{
 			"theirs, see `journalctl -u kubelet`. A CA is replaced by `muster certs rotate-ca`"},
 	{"etcd-member", "etcd", "nothing yet; when more members are lost, the API server stops answering",
 		"`muster apply HOST` starts the member, and replaces its data if they are lost or damaged; `journalctl -u etcd` has more"},
+	{"etcd-full", "etcd", "writes fail with \"database space exceeded\", or soon will",
+		"run `muster etcd defrag`; if that frees too little, delete objects and run it again, or raise `etcd.quota` in the inventory and run `muster apply`"},
 	{"backup-fails", "etcd", "nothing yet; when the control plane is lost, there is no recent backup to restore",
 		"correct what is named above, then `systemctl start muster-backup` on that host tries again; `journalctl -u muster-backup` has more"},
 	{"api-checks", "API server", "the API server answers some requests and not others",

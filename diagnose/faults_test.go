@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/diagnosetest"
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/internal/golden"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -62,6 +63,9 @@ func rows() []row {
 		{fault: "renewal", find: func(*world) *diagnose.Finding {
 			return diagnose.NotRenewed([]string{"certificate /etc/kubernetes/pki/flannel.crt: sign by the kubernetes CA: no control plane has renewed it",
 				"192.0.2.11:7445: dial tcp 192.0.2.11:7445: i/o timeout"})
+		}},
+		{fault: "etcd-full", find: func(*world) *diagnose.Finding {
+			return diagnose.Database(etcd.Member{Alarms: []string{etcd.NoSpace}, DBSize: 8 << 30, DBQuota: 8 << 30})
 		}},
 		{fault: "backup-fails", find: func(*world) *diagnose.Finding {
 			return diagnose.NoBackup("the latest backup is not complete", "copy to nas.example.org: i/o timeout")

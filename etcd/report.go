@@ -63,7 +63,16 @@ type Member struct {
 	// DBSize and DBSizeInUse are as in Health.
 	DBSize      int64 `json:"dbSize"`
 	DBSizeInUse int64 `json:"dbSizeInUse"`
+	DBQuota     int64 `json:"dbQuota,omitempty"`
+	// Alarms are those that were raised about this member, NoSpace or CORRUPT. With any, the cluster refuses writes.
+	Alarms []string `json:"alarms,omitempty"`
 }
+
+// NoSpace is the alarm of a database that has reached its quota.
+const NoSpace = "NOSPACE"
+
+// NearlyFull reports whether the database takes more than 90 % of its quota.
+func (m Member) NearlyFull() bool { return m.DBQuota > 0 && m.DBSize > m.DBQuota/10*9 }
 
 // Started reports whether the member has ever run: then the cluster knows where
 // its clients reach it.

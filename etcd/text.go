@@ -29,6 +29,8 @@ func (l MemberList) WriteTable(out io.Writer) error {
 		state := "healthy"
 		if !m.Healthy {
 			state = "DOWN"
+		} else if len(m.Alarms) > 0 {
+			state = strings.Join(m.Alarms, ",")
 		}
 		fmt.Fprintln(t, strings.Join([]string{m.Label(), m.Role(), state, megabytes(m.DBSize), megabytes(m.DBSizeInUse), m.Version}, "\t"))
 	}
@@ -50,9 +52,23 @@ func (l MemberList) Notes() []string {
 	for _, m := range l.Members {
 		if !m.Healthy {
 			notes = append(notes, m.Label()+" "+m.Problem)
+		} else if warning := m.Warning(); warning != "" {
+			notes = append(notes, m.Label()+" "+warning+".")
 		}
 	}
 	return append(notes, survives(l.Tolerates))
+}
+
+// Warning completes a sentence about a member that has an alarm or is NearlyFull; otherwise it is empty.
+func (m Member) Warning() string {
+	size := fmt.Sprintf("%s of its quota of %s", megabytes(m.DBSize), megabytes(m.DBQuota))
+	switch {
+	case len(m.Alarms) > 0:
+		return fmt.Sprintf("has the alarm %s, so the cluster refuses writes; it uses %s", strings.Join(m.Alarms, " and "), size)
+	case m.NearlyFull():
+		return "uses " + size + ", at which the cluster refuses writes"
+	}
+	return ""
 }
 
 func survives(losses int) string {

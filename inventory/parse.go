@@ -194,6 +194,7 @@ func (r *reader) file(root *yaml.Node) file {
 		"network": func(v value) { f.inv.Network = r.network(v, &f.underlay) },
 		"api":     func(v value) { f.inv.API = r.api(v, &f.vip) },
 		"proxy":   func(v value) { f.inv.Proxy = r.proxy(v) },
+		"etcd":    func(v value) { f.inv.EtcdQuota = r.etcd(v) },
 		"backup":  func(v value) { f.inv.Backup = r.backup(v) },
 		"standby": func(v value) { f.inv.Standby = r.standby(v) },
 		"addons":  func(v value) { f.inv.Addons = r.addons(v) },

@@ -204,3 +204,16 @@ hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]
 		t.Error("other faults are accepted")
 	}
 }
+
+func TestEtcdQuota(t *testing.T) {
+	for text, want := range map[string]int64{"32Mi": 32 << 20, "32Gi": 32 << 30, "31Mi": 0, "33Gi": 0, "8": 0, "8GB": 0, "-8Gi": 0, "1.5Gi": 0} {
+		inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\netcd: {quota: " + text + "}\n" +
+			"hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"))
+		if err == nil {
+			inv, err = inventory.ParseStored(inv.YAML())
+		}
+		if inv.EtcdQuota != want || (err != nil) != (want == 0) {
+			t.Errorf("%s: %d, %v", text, inv.EtcdQuota, err)
+		}
+	}
+}

@@ -48,8 +48,10 @@ type Inventory struct {
 	API        API
 	Proxy      Proxy
 	Registries Registries
-	Backup     Backup
-	Standby    Standby
+	// EtcdQuota is the size of the database, in bytes, at which etcd refuses writes; 0 is the default.
+	EtcdQuota int64
+	Backup    Backup
+	Standby   Standby
 	// PodEvictionTimeout is how long a node may be unreachable or not ready until its
 	// pods are started elsewhere, in whole seconds.
 	PodEvictionTimeout time.Duration

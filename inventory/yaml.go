@@ -29,6 +29,7 @@ type normalFile struct {
 
 	Registries normalRegistries `yaml:"registries,omitempty"`
 
+	Etcd    normalEtcd    `yaml:"etcd,omitempty"`
 	Backup  normalBackup  `yaml:"backup"`
 	Standby normalStandby `yaml:"standby,omitempty"`
 
@@ -180,7 +181,7 @@ func (i Inventory) normal() normalFile {
 	f := normalFile{
 		APIVersion: APIVersion, Cluster: i.Cluster, Kubernetes: i.Kubernetes, Labels: i.Labels, BundleKeys: i.BundleKeys, API: i.API.normal(), Proxy: normalProxy(i.Proxy),
 		Registries: i.Registries.normal(), ShareBundle: i.ShareBundle,
-		Network: i.Network.normal(), Shim: i.Shim, Size: i.Expected,
+		Network: i.Network.normal(), Shim: i.Shim, Size: i.Expected, Etcd: i.normalEtcd(),
 
 		Backup: normalBackup{Every: i.Backup.Every.String(), Keep: i.Backup.Keep, Recipients: i.Backup.Recipients},
 

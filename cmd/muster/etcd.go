@@ -23,6 +23,7 @@ func newEtcdCommand(s streams) *cobra.Command {
 			change, err := e.Defragment(cmd.Context(), force)
 			return change, func(out io.Writer) error { return printLines(out, change.Done) }, err
 		})
+	defrag.Long = defrag.Short + ". If a database is near its quota, it also compacts the history, and disarms the alarm that blocks writes."
 	defrag.Flags().BoolVar(&force, "force", false, "also members with little unused space")
 	cmd.AddCommand(newEtcdSubcommand(s, "members", "List the members and how they are", cobra.NoArgs, listMembers), newBackupListCommand(s, "snapshots"), whatIf, defrag, newRecoverCommand(s))
 	return cmd

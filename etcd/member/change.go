@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -165,69 +164,4 @@ func handOver(ctx context.Context, c etcd.Config, members []etcd.Member, leader 
 		return "", fmt.Errorf("move leadership from %s to %s: %w", leader.Label(), members[at].Label(), err)
 	}
 	return members[at].Label(), nil
-}
-
-// A database is defragmented if that frees at least this much: the thresholds of
-// OpenShift's operator for etcd (pkg/operator/defragcontroller).
-const (
-	minDefragBytes   = 100 << 20
-	minDefragPercent = 45
-)
-
-func worthDefragmenting(m etcd.Member) bool {
-	free := m.DBSize - m.DBSizeInUse
-	return free >= minDefragBytes && free*100 >= m.DBSize*minDefragPercent
-}
-
-// Defragment returns the free space of the members' databases to the file system:
-// one member at a time, because a member does not answer meanwhile, and the leader
-// last. It skips members that would free little space unless all is set. The error
-// is a membership.Refusal if a member is not healthy. It returns the changes that it
-// has made.
-func Defragment(ctx context.Context, c etcd.Config, all bool) ([]string, error) {
-	s, err := reach(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	defer s.Close()
-	members, err := survey(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(members, func(a, b etcd.Member) int {
-		if a.Leader == b.Leader {
-			return 0
-		} else if a.Leader {
-			return 1
-		}
-		return -1
-	})
-	var done []string
-	for _, m := range members {
-		if !all && !worthDefragmenting(m) {
-			continue
-		}
-		if err := healthy(ctx, s); err != nil {
-			return done, fmt.Errorf("defragment member %s: %w", m.Label(), err)
-		}
-		began := time.Now()
-		if _, err := s.Defragment(ctx, m.ClientURLs[0]); err != nil {
-			return done, fmt.Errorf("defragment member %s: %w", m.Label(), err)
-		}
-		done = append(done, fmt.Sprintf("defragmented member %s in %s", m.Label(), time.Since(began).Round(time.Millisecond)))
-	}
-	return done, nil
-}
-
-func healthy(ctx context.Context, s *session) error {
-	members, err := survey(ctx, s)
-	if err != nil {
-		return err
-	}
-	for _, m := range members {
-		if !m.Healthy {
-			return membership.Refusal(fmt.Sprintf("member %s %s: repair it first, because a member does not answer while it is defragmented", m.Label(), m.Problem))
-		}
-	}
-	return nil
 }

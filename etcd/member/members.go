@@ -105,6 +105,7 @@ func (s *session) describe(ctx context.Context, m *etcd.Member) {
 		return
 	}
 	m.Version, m.DBSize, m.DBSizeInUse = status.Version, status.DbSize, status.DbSizeInUse
+	m.DBQuota, m.Alarms = status.DbSizeQuota, alarmsOf(status)
 	m.StorageVersion, m.Downgrading = status.StorageVersion, status.DowngradeInfo.GetEnabled()
 	switch {
 	case hex(status.Header.MemberId) != m.ID:

@@ -40,6 +40,7 @@ func (r runner) promote(ctx context.Context, s *etcdserver.EtcdServer) error {
 // accepts no writes (etcdserver/apply/corrupt.go).
 func (r runner) watchAlarms(ctx context.Context, s *etcdserver.EtcdServer) error {
 	for {
+		r.disarmOwn(ctx, s)
 		if accused(s.Alarms(), uint64(s.MemberID())) {
 			err := r.expendable(ctx)
 			if err == nil {

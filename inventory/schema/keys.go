@@ -103,6 +103,7 @@ func clusterKeys() []Key {
 		{"addons", addonsValue(), "", "programs that run in the cluster, as a list of names or with their options (addons.md)"},
 		{"proxy", section("proxy"), "", "web proxy through which containerd pulls images"},
 		{"registries", section("registries"), "", "where images come from"},
+		{"etcd", section("etcd"), "", "database of the cluster"},
 		{"backup", section("backup"), "", "backups of the cluster"},
 		{"standby", section("standby"), "", "only in the file of a second site"},
 		{"certificates", section("certificates"), "", "certificates of hosts and kubelets"},
@@ -237,6 +238,9 @@ func dataSections() map[string][]Key {
 		"registries.servers.password": {
 			{"file", one(Text), "", "file of the operator's computer"},
 			{"variable", one(Text), "", "environment variable of the operator's computer"},
+		},
+		"etcd": {
+			{"quota", one(Text), "8Gi", "size at which etcd refuses writes, 32Mi to 32Gi; etcd recommends at most 8Gi"},
 		},
 		"backup": {
 			{"every", one(Duration), "6h", "time between two backups of a control plane, 15m to 168h"},

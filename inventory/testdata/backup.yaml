@@ -1,6 +1,7 @@
 apiVersion: muster/v1
 cluster: demo
 kubernetes: 1.36.3
+etcd: {quota: 2Gi}
 backup:
   every: 2h
   keep: 24

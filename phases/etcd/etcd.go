@@ -193,10 +193,11 @@ func run(c phases.Cluster, h inventory.Host) step.Step {
 }
 
 // Healthy waits until the member of a host serves. /readyz fails for a learner, /health while an
-// alarm is raised (etcd, server/etcdserver/api/etcdhttp/health.go).
+// alarm is raised (etcd, server/etcdserver/api/etcdhttp/health.go). That about space must not stop
+// the run that raises the quota, one member after the other.
 func Healthy() step.Healthy {
 	check := command("health")
-	check.URLs = []string{etcd.DefaultMetricsURL + "/readyz", etcd.DefaultMetricsURL + "/health"}
+	check.URLs = []string{etcd.DefaultMetricsURL + "/readyz", etcd.DefaultMetricsURL + "/health?exclude=" + etcd.NoSpace}
 	return check
 }
 
@@ -254,7 +255,7 @@ func timings(c phases.Cluster) (heartbeat, election time.Duration) {
 func config(c phases.Cluster, h inventory.Host) etcd.Config {
 	heartbeat, election := timings(c)
 	return etcd.Config{
-		Heartbeat: heartbeat, Election: election,
+		Heartbeat: heartbeat, Election: election, QuotaBytes: c.EtcdQuota,
 		Name: h.Name, DataDir: templates.EtcdDataDir,
 		ListenPeerURLs: []string{url(h, services.EtcdPeerPort)}, AdvertisePeerURLs: []string{url(h, services.EtcdPeerPort)},
 		ListenClientURLs: []string{url(h, services.EtcdClientPort), loopback(h)}, AdvertiseClientURLs: []string{url(h, services.EtcdClientPort)},
