@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,24 +48,12 @@ func AddonVolumes(ctx context.Context, inv inventory.Inventory, control []string
 	if _, on := inv.Addon(catalogue.LocalPath); !on {
 		return map[string][]string{}, nil
 	}
-	var list struct {
-		Items []struct {
-			Metadata struct{ Annotations map[string]string }
-			Spec     struct {
-				ClaimRef struct{ Namespace, Name string }
-				Local    struct{ Path string }
-			}
-		}
-	}
-	out, err := get(ctx, inv, control, r, "/api/v1/persistentvolumes")
-	if err == nil {
-		err = json.Unmarshal(out, &list)
-	}
+	all, err := list[volume](ctx, inv, control, r, volumesPath)
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes of add-ons: %w", err)
 	}
 	volumes := make(map[string][]string)
-	for _, v := range list.Items {
+	for _, v := range all {
 		node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef
 		if _, on := inv.Addon(claim.Name); on && claim.Namespace == "kube-system" && node != "" {
 			volumes[node] = append(volumes[node], v.Spec.Local.Path)

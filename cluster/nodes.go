@@ -4,18 +4,20 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/remote"
+	"github.com/muster-project/muster/remote/ssh"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -51,10 +53,12 @@ const commandNotFound = 127
 // planes that answers.
 func get(ctx context.Context, inv inventory.Inventory, control []string, r Runner, path string) ([]byte, error) {
 	return firstAnswer(ctx, control, func(ctx context.Context, name string) ([]byte, error) {
-		// kubectl takes a second to start, and works without muster-node and for any size.
+		// kubectl takes a second to start, and works without muster-node.
 		if agents, ok := r.(getter); ok {
 			if out, err := agents.Get(ctx, name, phases.Cluster{Inventory: inv}.AsAdmin(), path); err == nil {
 				return out, nil
+			} else if is[*protocol.TooLongError](err) {
+				return nil, fmt.Errorf("%w: %w", kube.ErrTooLarge, err)
 			}
 		}
 		// One request: `get nodes` first asks what the API server has.
@@ -64,24 +68,27 @@ func get(ctx context.Context, inv inventory.Inventory, control []string, r Runne
 			err = errors.New("there is no cluster on it: `muster init` installs one")
 		} else if exit != nil {
 			exit.Cmd = "kubectl on " + name // its options would hide the reason
+		} else if errors.Is(err, ssh.ErrTooLong) {
+			err = fmt.Errorf("%w: %w", kube.ErrTooLarge, err)
 		}
 		return out, err
 	})
 }
 
+// list is get for all pages of a collection.
+func list[T any](ctx context.Context, inv inventory.Inventory, control []string, r Runner, path string) ([]T, error) {
+	return kube.List[T](func(path string) ([]byte, error) { return get(ctx, inv, control, r, path) }, path)
+}
+
 // Nodes returns the cluster's nodes by name, from the first of the named control
 // planes that answers.
 func Nodes(ctx context.Context, inv inventory.Inventory, control []string, r Runner) (map[string]diagnose.Node, error) {
-	out, err := get(ctx, inv, control, r, "/api/v1/nodes")
+	all, err := list[diagnose.Node](ctx, inv, control, r, "/api/v1/nodes")
 	if err != nil {
 		return nil, err
 	}
-	var list struct{ Items []diagnose.Node }
-	if err := json.Unmarshal(out, &list); err != nil {
-		return nil, fmt.Errorf("decode nodes: %w", err)
-	}
-	nodes := make(map[string]diagnose.Node, len(list.Items))
-	for _, n := range list.Items {
+	nodes := make(map[string]diagnose.Node, len(all))
+	for _, n := range all {
 		nodes[n.Metadata.Name] = n
 	}
 	return nodes, nil

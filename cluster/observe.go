@@ -26,8 +26,9 @@ type State struct {
 	Facts map[string]facts.Facts // by host
 	// LeftOut are hosts without facts, with the reason; see Cluster.LeaveOut.
 	LeftOut map[string]error
-	// Nodes are the cluster's nodes by name; nil if no API server listed them.
-	Nodes map[string]diagnose.Node
+	// Nodes are the cluster's nodes by name; nil if no API server listed them, and NoNodes is why.
+	Nodes   map[string]diagnose.Node
+	NoNodes error
 	// APIServers are the versions of those that answer, by host.
 	APIServers map[string]APIVersion
 	Impact     Impact    // of an upgrade
@@ -161,7 +162,7 @@ func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hos
 	}
 	control := with(inventory.ControlPlane)
 	var asked sync.WaitGroup
-	asked.Go(func() { s.Nodes, _ = Nodes(ctx, inv, control, r) })
+	asked.Go(func() { s.Nodes, s.NoNodes = Nodes(ctx, inv, control, r) })
 	asked.Go(func() { s.APIServers = apiVersions(ctx, inv, control, r) })
 	asked.Go(func() { s.Revocations, s.NoRevocations = revocations(ctx, inv, control, r) })
 	asked.Go(func() {

@@ -6,6 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+
+	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Stock is how much a cluster runs and stores.
@@ -23,10 +27,7 @@ func (c *Cluster) Stock(ctx context.Context, s State) (*Stock, error) {
 	defer cancel()
 	var stock Stock
 	for resource, count := range map[string]*int{"pods": &stock.Pods, "persistentvolumes": &stock.Volumes} {
-		var page struct {
-			Metadata struct{ RemainingItemCount int }
-			Items    []struct{}
-		}
+		var page kube.Page[struct{}]
 		out, err := get(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool, "/api/v1/"+resource+"?limit=1")
 		if err == nil {
 			err = json.Unmarshal(out, &page)
@@ -37,4 +38,31 @@ func (c *Cluster) Stock(ctx context.Context, s State) (*Stock, error) {
 		*count = len(page.Items) + page.Metadata.RemainingItemCount
 	}
 	return &stock, nil
+}
+
+const volumesPath = "/api/v1/persistentvolumes"
+
+// volume is a PersistentVolume.
+type volume struct {
+	Metadata struct{ Annotations map[string]string }
+	Spec     struct {
+		Capacity struct{ Storage string }
+		ClaimRef struct{ Namespace, Name string }
+		Local    struct{ Path string }
+	}
+}
+
+// LocalVolumes describes the volumes of local-path on the named hosts, by their claims and sizes.
+func (c *Cluster) LocalVolumes(ctx context.Context, s State, hosts []string) ([]string, error) {
+	all, err := list[volume](ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool, volumesPath)
+	if err != nil {
+		return nil, fmt.Errorf("list the volumes: %w", err)
+	}
+	var found []string
+	for _, v := range all {
+		if node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef; slices.Contains(hosts, node) {
+			found = append(found, fmt.Sprintf("%s/%s (%s) on %s", claim.Namespace, claim.Name, v.Spec.Capacity.Storage, node))
+		}
+	}
+	return found, nil
 }

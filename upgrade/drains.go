@@ -3,13 +3,13 @@
 package upgrade
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan/step/eviction"
 )
@@ -27,26 +27,16 @@ var podsPath = "/api/v1/pods?fieldSelector=" + url.QueryEscape("status.phase!=Su
 
 // ReadWorkloads reads the workloads. get returns what an API server has at a path.
 func ReadWorkloads(get func(path string) ([]byte, error)) (Workloads, error) {
-	pods, err := list[eviction.Pod](get, podsPath)
+	pods, err := eviction.ListPods(get, podsPath)
 	if err != nil {
 		return Workloads{}, fmt.Errorf("list the pods: %w", err)
 	}
-	budgets, err := list[eviction.Budget](get, eviction.BudgetsPath)
+	budgets, err := kube.List[eviction.Budget](get, eviction.BudgetsPath)
 	if err != nil {
 		return Workloads{}, fmt.Errorf("list the disruption budgets: %w", err)
 	}
 	incomplete, err := eviction.ListIncomplete(get)
 	return Workloads{pods, budgets, incomplete}, err
-}
-
-func list[T any](get func(path string) ([]byte, error), path string) ([]T, error) {
-	answer, err := get(path)
-	if err != nil {
-		return nil, err
-	}
-	var list struct{ Items []T }
-	err = json.Unmarshal(answer, &list)
-	return list.Items, err
 }
 
 // Unsettled returns the workloads that lack pods or have some that are not ready, by their names.
@@ -56,12 +46,12 @@ func (w Workloads) Unsettled() []string {
 		names = append(names, i.Workload)
 	}
 	for _, p := range w.Pods {
-		if p.Unsettled() && !slices.Contains(names, p.Workload()) {
+		if p.Unsettled() {
 			names = append(names, p.Workload())
 		}
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // Drains returns what is interrupted if all nodes are drained, one after another, by the name

@@ -112,11 +112,11 @@ items:
 func TestDrains(t *testing.T) {
 	w, err := upgrade.ReadWorkloads(func(path string) ([]byte, error) {
 		switch path {
-		case "/api/v1/pods?fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed":
+		case "/api/v1/pods?fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed&limit=500":
 			return yaml.YAMLToJSON([]byte(pods))
-		case "/apis/policy/v1/poddisruptionbudgets":
+		case "/apis/policy/v1/poddisruptionbudgets?limit=500":
 			return yaml.YAMLToJSON([]byte(budgets))
-		case "/apis/apps/v1/deployments", "/apis/apps/v1/statefulsets":
+		case "/apis/apps/v1/deployments?limit=500", "/apis/apps/v1/statefulsets?limit=500":
 			return []byte("{}"), nil
 		}
 		return nil, errors.New("not found")
@@ -136,7 +136,7 @@ func TestDrains(t *testing.T) {
 // A workload that lacks pods before an upgrade does not stop it.
 func TestUnsettledHasWorkloadsWithoutPods(t *testing.T) {
 	w, err := upgrade.ReadWorkloads(func(path string) ([]byte, error) {
-		if path == "/apis/apps/v1/deployments" {
+		if path == "/apis/apps/v1/deployments?limit=500" {
 			return []byte(`{"items": [{"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"replicas": 1}}]}`), nil
 		}
 		return []byte("{}"), nil

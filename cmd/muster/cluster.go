@@ -229,6 +229,9 @@ func (s *session) survey(ctx context.Context, hosts ...string) (cluster.State, e
 		return have, have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...)
 	}
 	s.warnLeftOut(have)
+	if have.NoNodes != nil && len(have.APIServers) > 0 {
+		s.warn("an API server answers, but does not list the nodes: " + have.NoNodes.Error())
+	}
 	if !have.New(s.Names()) && !s.AddsEvents(have) { // a host of the cluster has had its checks
 		return have, nil
 	}

@@ -64,10 +64,6 @@ func (s *session) remove(ctx context.Context, g cluster.Remove, flags lossFlags)
 	if err := s.validate(g, g.Hosts, nil); err != nil {
 		return untouched(err)
 	}
-	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(s.withAddresses(g.Hosts), ", "), s.Inventory.Cluster)
-	if g.Drain.DeleteLocalData && !g.Dead {
-		question += " It deletes the volumes of local-path there, with their data."
-	}
 	have, err := s.observeLeaving(ctx, g)
 	if !g.Dead && cluster.Unreachable(err) {
 		err = errors.Join(err, errors.New("a machine that will never answer is removed by `muster remove --dead`"))
@@ -80,13 +76,29 @@ func (s *session) remove(ctx context.Context, g cluster.Remove, flags lossFlags)
 	if err != nil {
 		return untouched(err)
 	}
-	return s.lose(ctx, flags, p, question, func(*lossJSON) error {
+	return s.lose(ctx, flags, p, s.removalQuestion(ctx, have, g), func(*lossJSON) error {
 		if err := s.undo(ctx, p); err != nil {
 			return err
 		}
 		s.afterRemoval(g, have.Rotating())
 		return refuseLater(p)
 	})
+}
+
+func (s *session) removalQuestion(ctx context.Context, have cluster.State, g cluster.Remove) string {
+	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(s.withAddresses(g.Hosts), ", "), s.Inventory.Cluster)
+	if g.Drain.DeleteLocalData && !g.Dead {
+		question += " It deletes the volumes of local-path there, with their data."
+	}
+	switch volumes, err := s.LocalVolumes(ctx, have, g.Hosts); {
+	case err != nil:
+		s.warn(err.Error())
+	case len(volumes) > 0 && g.Drain.DeleteLocalData:
+		question += "\nLost volumes: " + strings.Join(volumes, ", ") + "."
+	case len(volumes) > 0:
+		question += "\nIt is refused unless these claims are deleted, or with --delete-local-data: " + strings.Join(volumes, ", ") + "."
+	}
+	return question
 }
 
 func (s *session) observeLeaving(ctx context.Context, g cluster.Remove) (cluster.State, error) {

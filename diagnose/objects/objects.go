@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Getter reads from the API server.
@@ -29,17 +31,11 @@ const pageSize = 500
 
 // List returns all objects of a path such as /api/v1/pods that match a query.
 func List[T any](ctx context.Context, from Getter, path string, query url.Values) ([]T, error) {
-	var all []T
-	for next := ""; ; {
-		items, more, err := Page[T](ctx, from, path, query, next)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, items...)
-		if next = more; next == "" {
-			return all, nil
-		}
+	all, err := kube.List[T](func(path string) ([]byte, error) { return from.Get(ctx, path) }, path+"?"+query.Encode())
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
+	return all, nil
 }
 
 // Page returns the next objects of a list, and what to continue from, which is empty before the
@@ -54,10 +50,7 @@ func Page[T any](ctx context.Context, from Getter, path string, query url.Values
 	if err != nil {
 		return nil, "", fmt.Errorf("read %s: %w", path, err)
 	}
-	var list struct {
-		Metadata struct{ Continue string }
-		Items    []T
-	}
+	var list kube.Page[T]
 	if err := json.Unmarshal(body, &list); err != nil {
 		return nil, "", fmt.Errorf("decode %s: %w", path, err)
 	}

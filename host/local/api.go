@@ -22,6 +22,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // API calls API servers with certificates from files of this host.
@@ -40,6 +41,9 @@ type keyedClient struct {
 	*http.Client
 }
 
+// maxAnswer is in bytes.
+const maxAnswer = 64 << 20
+
 // Call sends one request; see host.API.
 func (a *API) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
 	client, err := a.client(as)
@@ -51,7 +55,10 @@ func (a *API) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byt
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+	if len(body) > maxAnswer {
+		err = kube.ErrTooLarge
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", c.Method, c.Path, err)
 	}

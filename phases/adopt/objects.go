@@ -3,7 +3,6 @@
 package adopt
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -105,26 +105,9 @@ func Read(get func(path string) ([]byte, error)) (*Objects, error) {
 	return o, err
 }
 
-// list reads a collection in pages.
-func list[T any](get func(path string) ([]byte, error), path, selector string, into *[]T) error {
-	const mostPages = 1000
-	query := url.Values{"limit": {"500"}, "fieldSelector": {selector}}
-	for range mostPages {
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []T
-		}
-		answer, err := get(path + "?" + query.Encode())
-		if err == nil {
-			err = json.Unmarshal(answer, &page)
-		}
-		if err != nil {
-			return fmt.Errorf("list %s: %w", path, err)
-		}
-		if *into = append(*into, page.Items...); page.Metadata.Continue == "" {
-			return nil
-		}
-		query.Set("continue", page.Metadata.Continue)
+func list[T any](get kube.Get, path, selector string, into *[]T) (err error) {
+	if *into, err = kube.List[T](get, path+"?fieldSelector="+url.QueryEscape(selector)); err != nil {
+		return fmt.Errorf("list %s: %w", path, err)
 	}
-	return fmt.Errorf("list %s: it has more than %d pages", path, mostPages)
+	return nil
 }

@@ -167,11 +167,11 @@ func (n NoDaemonSetPod) Do(context.Context, *host.Host) error { return never(n) 
 
 // Done lists the pods of the node once.
 func (n NoDaemonSetPod) Done(ctx context.Context, h *host.Host) (bool, error) {
-	var list struct{ Items []eviction.Pod }
-	if err := getObject(ctx, h, n.As, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+n.Node), &list); err != nil {
+	pods, err := eviction.ListPods(reader(ctx, h, n.As), "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+n.Node))
+	if err != nil {
 		return false, err
 	}
-	for _, p := range list.Items {
+	for _, p := range pods {
 		if slices.ContainsFunc(n.Sets, func(d DaemonSet) bool { return p.Workload() == "DaemonSet "+d.Namespace+"/"+d.Name }) {
 			return false, fmt.Errorf("pod %s still exists", p)
 		}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step/eviction"
 )
@@ -63,13 +64,12 @@ func (d Drain) Restarts(ctx context.Context, h *host.Host, _ []Touch) (bool, err
 
 // left lists the pods that the node must lose to be drained.
 func (d Drain) left(ctx context.Context, h *host.Host) ([]eviction.Pod, error) {
-	var list struct{ Items []eviction.Pod }
-	path := "/api/v1/pods?fieldSelector=" + url.QueryEscape("spec.nodeName="+d.Node)
-	if err := getObject(ctx, h, d.As, path, &list); err != nil {
+	pods, err := eviction.ListPods(reader(ctx, h, d.As), "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+d.Node))
+	if err != nil {
 		return nil, err
 	}
 	var left []eviction.Pod
-	for _, p := range list.Items {
+	for _, p := range pods {
 		if p.Leaves() {
 			left = append(left, p)
 		}
@@ -296,9 +296,7 @@ func (r drainer) evictOne(ctx context.Context, p eviction.Pod) error {
 
 // budgets lists the budgets of all namespaces.
 func (d Drain) budgets(ctx context.Context, h *host.Host) ([]eviction.Budget, error) {
-	var list struct{ Items []eviction.Budget }
-	err := getObject(ctx, h, d.As, eviction.BudgetsPath, &list)
-	return list.Items, err
+	return kube.List[eviction.Budget](reader(ctx, h, d.As), eviction.BudgetsPath)
 }
 
 // failure returns the error in a response with a status of success: for a pod with several

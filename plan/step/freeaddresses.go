@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // poolAnnotation has the pool of a Service's addresses (go.universe.tf/metallb/controller).
@@ -17,18 +18,17 @@ const poolAnnotation = "metallb.io/ip-allocated-from-pool"
 // it is deleted: its controller may have ended before it has done so. With them, service proxies
 // would continue to redirect packets for these addresses, which other machines may have now.
 func freeAddresses(ctx context.Context, h *host.Host, as host.Credentials) error {
-	var services struct {
-		Items []struct {
-			Metadata struct {
-				Namespace, Name string
-				Annotations     map[string]string
-			}
+	type service struct {
+		Metadata struct {
+			Namespace, Name string
+			Annotations     map[string]string
 		}
 	}
-	if err := getObject(ctx, h, as, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services); err != nil {
+	services, err := kube.List[service](reader(ctx, h, as), "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer")
+	if err != nil {
 		return err
 	}
-	for _, s := range services.Items {
+	for _, s := range services {
 		if s.Metadata.Annotations[poolAnnotation] == "" {
 			continue
 		}

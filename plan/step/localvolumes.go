@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -30,9 +31,7 @@ type volume struct {
 }
 
 func listVolumes(ctx context.Context, h *host.Host, as host.Credentials) ([]volume, error) {
-	var list struct{ Items []volume }
-	err := getObject(ctx, h, as, "/api/v1/persistentvolumes", &list)
-	return list.Items, err
+	return kube.List[volume](reader(ctx, h, as), "/api/v1/persistentvolumes")
 }
 
 // NoLocalVolumes checks that nodes have no volumes of local-path, whose data are lost when their

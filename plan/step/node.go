@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // node is the part of a Node that steps read.
@@ -94,9 +95,7 @@ func getNode(ctx context.Context, h *host.Host, as host.Credentials, name string
 }
 
 func listNodes(ctx context.Context, h *host.Host, as host.Credentials) ([]node, error) {
-	var list struct{ Items []node }
-	err := getObject(ctx, h, as, "/api/v1/nodes", &list)
-	return list.Items, err
+	return kube.List[node](reader(ctx, h, as), "/api/v1/nodes")
 }
 
 // getObject reads an object of the API.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -115,19 +116,18 @@ func (v VolumesDetached) Do(context.Context, *host.Host) error { return never(v)
 
 // Done reads the VolumeAttachments once.
 func (v VolumesDetached) Done(ctx context.Context, h *host.Host) (bool, error) {
-	var list struct {
-		Items []struct {
-			Spec struct {
-				NodeName, Attacher string
-				Source             struct{ PersistentVolumeName string }
-			}
+	type attachment struct {
+		Spec struct {
+			NodeName, Attacher string
+			Source             struct{ PersistentVolumeName string }
 		}
 	}
-	if err := getObject(ctx, h, v.As, "/apis/storage.k8s.io/v1/volumeattachments", &list); err != nil {
+	attachments, err := kube.List[attachment](reader(ctx, h, v.As), "/apis/storage.k8s.io/v1/volumeattachments")
+	if err != nil {
 		return false, err
 	}
 	var attached []string
-	for _, a := range list.Items {
+	for _, a := range attachments {
 		if a.Spec.NodeName == v.Node {
 			attached = append(attached, fmt.Sprintf("%s (%s)", a.Spec.Source.PersistentVolumeName, a.Spec.Attacher))
 		}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // RetireKeys writes all Secrets again, so that each is encrypted with the only key of
@@ -66,20 +67,7 @@ type secret struct {
 const secretsPage = 50
 
 func (r RetireKeys) list(ctx context.Context, h *host.Host) ([]secret, error) {
-	var all []secret
-	for next := ""; ; {
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []secret
-		}
-		if err := getObject(ctx, h, r.As, fmt.Sprintf("/api/v1/secrets?limit=%d&continue=%s", secretsPage, url.QueryEscape(next)), &page); err != nil {
-			return nil, err
-		}
-		all = append(all, page.Items...)
-		if next = page.Metadata.Continue; next == "" {
-			return all, nil
-		}
-	}
+	return kube.List[secret](reader(ctx, h, r.As), fmt.Sprintf("/api/v1/secrets?limit=%d", secretsPage))
 }
 
 // rewrite writes a Secret as it is. The resourceVersion in it makes the API server refuse

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -35,14 +34,12 @@ func (s Settled) Do(context.Context, *host.Host) error { return never(s) }
 // Done lists the workloads and then the pods, so that it misses no pod that is created in between. The
 // error names those that are not ready.
 func (s Settled) Done(ctx context.Context, h *host.Host) (bool, error) {
-	incomplete, err := eviction.ListIncomplete(func(path string) ([]byte, error) {
-		return h.API.Call(ctx, s.As, host.Call{Method: http.MethodGet, Path: path})
-	})
+	incomplete, err := eviction.ListIncomplete(reader(ctx, h, s.As))
 	if err != nil {
 		return false, err
 	}
-	var list struct{ Items []eviction.Pod }
-	if err := getObject(ctx, h, s.As, "/api/v1/pods", &list); err != nil {
+	pods, err := eviction.ListPods(reader(ctx, h, s.As), "/api/v1/pods")
+	if err != nil {
 		return false, err
 	}
 	var waiting []string
@@ -51,7 +48,7 @@ func (s Settled) Done(ctx context.Context, h *host.Host) (bool, error) {
 			waiting = append(waiting, w.String())
 		}
 	}
-	for _, p := range list.Items {
+	for _, p := range pods {
 		if p.Unsettled() && !slices.Contains(s.Except, p.Workload()) {
 			waiting = append(waiting, p.String()+" on "+cmp.Or(p.Spec.NodeName, "no node"))
 		}

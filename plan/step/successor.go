@@ -83,22 +83,19 @@ func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []
 	if len(others) > 0 {
 		return others, ""
 	}
-	var list struct{ Items []eviction.Pod }
-	err := getObject(ctx, r.host, r.As, "/api/v1/pods?fieldSelector="+url.QueryEscape("status.phase=Pending"), &list)
-	starts := slices.IndexFunc(list.Items, func(p eviction.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
+	pods, err := eviction.ListPods(reader(ctx, r.host, r.As), "/api/v1/pods?fieldSelector="+url.QueryEscape("status.phase=Pending"))
+	starts := slices.IndexFunc(pods, func(p eviction.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
 	switch {
 	case err == nil && starts < 0, r.waitedFor(registry):
 		return left, ""
 	case err != nil:
 		return nil, fmt.Sprintf("the pods that may need the registry cannot be listed: %v", err)
 	}
-	return nil, fmt.Sprintf("the registry serves until %s has started", list.Items[starts])
+	return nil, fmt.Sprintf("the registry serves until %s has started", pods[starts])
 }
 
 func (r drainer) namespace(ctx context.Context, name string) ([]eviction.Pod, error) {
-	var list struct{ Items []eviction.Pod }
-	err := getObject(ctx, r.host, r.As, fmt.Sprintf("/api/v1/namespaces/%s/pods", url.PathEscape(name)), &list)
-	return list.Items, err
+	return eviction.ListPods(reader(ctx, r.host, r.As), fmt.Sprintf("/api/v1/namespaces/%s/pods", url.PathEscape(name)))
 }
 
 // noPlace returns why the node's pods could not start elsewhere, or "" if they can.

@@ -3,8 +3,9 @@
 package eviction
 
 import (
-	"encoding/json"
 	"fmt"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Incomplete is a workload that has fewer pods than it should. Pods that the API server refuses,
@@ -23,20 +24,15 @@ func (i Incomplete) String() string {
 func ListIncomplete(get func(path string) ([]byte, error)) ([]Incomplete, error) {
 	var all []Incomplete
 	for _, of := range []struct{ kind, resource string }{{"Deployment", "deployments"}, {"StatefulSet", "statefulsets"}} {
-		var list struct {
-			Items []struct {
-				Metadata     struct{ Namespace, Name, DeletionTimestamp string }
-				Spec, Status struct{ Replicas int }
-			}
+		type scaled struct {
+			Metadata     struct{ Namespace, Name, DeletionTimestamp string }
+			Spec, Status struct{ Replicas int }
 		}
-		answer, err := get("/apis/apps/v1/" + of.resource)
-		if err == nil {
-			err = json.Unmarshal(answer, &list)
-		}
+		workloads, err := kube.List[scaled](get, "/apis/apps/v1/"+of.resource)
 		if err != nil {
 			return nil, fmt.Errorf("list the %ss: %w", of.kind, err)
 		}
-		for _, w := range list.Items {
+		for _, w := range workloads {
 			if m := w.Metadata; m.DeletionTimestamp == "" && w.Status.Replicas < w.Spec.Replicas {
 				all = append(all, Incomplete{workload(of.kind, m.Namespace, m.Name), w.Status.Replicas, w.Spec.Replicas})
 			}
