@@ -51,6 +51,8 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return answer(w, created, err)
 	case protocol.OpServeHost:
 		return answer(w, protocol.Ack{}, a.serveHost(ctx, r.Endpoints))
+	case protocol.OpWork:
+		return w.Value(pod.TryWork(ctx, a.Host, r.As))
 	case protocol.OpMeasure:
 		speeds, err := pod.Measure(ctx, a.Host, r.Reserved, r.Loads, r.Each)
 		return answer(w, speeds, err)

@@ -124,6 +124,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts) (Status, er
 	}
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
 	l.controlPlane(ctx)
+	l.work(ctx)
 	// Not before the API has answered: on a small machine the start of a pod keeps
 	// it from that for long.
 	l.each(func(i int, h *Host) { l.start(ctx, i, h) })
@@ -161,7 +162,7 @@ func (l *look) each(do func(i int, h *Host)) {
 
 // intended are findings that a person wants so, or that do not concern the
 // cluster's health.
-var intended = []string{"node-cordoned", "other-release", "other-version", "pods-untested"}
+var intended = []string{"node-cordoned", "other-release", "other-version", "pods-untested", "work-untested"}
 
 // Well reports whether nothing is wrong with a host.
 func (h Host) Well() bool { return len(h.problems(nil)) == 0 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/diagnosetest"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/golden"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -66,6 +67,18 @@ func rows() []row {
 		}},
 		{fault: "etcd-full", find: func(*world) *diagnose.Finding {
 			return diagnose.Database(etcd.Member{Alarms: []string{etcd.NoSpace}, DBSize: 8 << 30, DBQuota: 8 << 30})
+		}},
+		{fault: "writes-fail", find: func(*world) *diagnose.Finding {
+			return diagnose.NotCreated("ReplicaSet", &host.StatusError{Code: 500, Message: "etcdserver: request timed out"})
+		}},
+		{fault: "webhook-down", find: func(*world) *diagnose.Finding {
+			return diagnose.NotCreated("pod", &host.StatusError{Code: 500, Message: `failed calling webhook "policy.example.org": service "policy" not found`})
+		}},
+		{fault: "program-idle", find: func(*world) *diagnose.Finding {
+			return diagnose.Idle("kube-scheduler", errors.New("not within 45s: a new pod gets no status"))
+		}},
+		{fault: "work-untested", find: func(*world) *diagnose.Finding {
+			return diagnose.TestDenied("kube-scheduler", &host.StatusError{Code: 400, Message: `admission webhook "policy.example.org" denied the request`})
 		}},
 		{fault: "backup-fails", find: func(*world) *diagnose.Finding {
 			return diagnose.NoBackup("the latest backup is not complete", "copy to nas.example.org: i/o timeout")

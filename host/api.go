@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -46,6 +47,13 @@ func (e *StatusError) Error() string { return fmt.Sprintf("API server: %d: %s", 
 func IsNotFound(err error) bool {
 	var status *StatusError
 	return errors.As(err, &status) && status.Code == http.StatusNotFound
+}
+
+// IsWebhookDown reports whether the API server has refused a request because an admission webhook did not
+// answer. It has no code for that (ErrCallingWebhook in k8s.io/apiserver/pkg/util/webhook).
+func IsWebhookDown(err error) bool {
+	var status *StatusError
+	return errors.As(err, &status) && status.Code == http.StatusInternalServerError && strings.Contains(status.Message, "failed calling webhook")
 }
 
 // IsConflict reports whether the API server returned 409: another client has changed the

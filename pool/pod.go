@@ -78,6 +78,11 @@ func (p *Pool) EndPod(ctx context.Context, name string) error {
 	return err
 }
 
+// TryWork has a control plane test writes, admission, a controller and the scheduler, and returns what fails.
+func (p *Pool) TryWork(ctx context.Context, name string, as api.Credentials) ([]diagnose.Finding, error) {
+	return call[[]diagnose.Finding](ctx, p, name, protocol.Request{Op: protocol.OpWork, As: as})
+}
+
 // TryService tests a Service from a host, and from a pod that exists meanwhile.
 func (p *Pool) TryService(ctx context.Context, name string, aims service.Aims) (service.Seen, error) {
 	return call[service.Seen](ctx, p, name, protocol.Request{Op: protocol.OpService, Service: &aims})

@@ -53,6 +53,7 @@ const (
 	OpMeasure  Op = "measure"   // Request.Loads, Each, Reserved -> []connectivity.Speed, in their order
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
+	OpWork     Op = "work"      // Request.As -> []diagnose.Finding
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
 	// Request.Endpoints, Nodes, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"

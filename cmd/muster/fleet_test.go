@@ -235,6 +235,8 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 		return w.Value(n.try(r.Attempts))
 	case protocol.OpTestService:
 		return w.Value(connectivity.Service{Addresses: []netip.Addr{netip.MustParseAddr("10.96.0.77")}, NodePort: 30123, DiscardNodePort: 30124})
+	case protocol.OpWork:
+		return w.Value([]diagnose.Finding{})
 	case protocol.OpServeHost:
 		return w.Value(protocol.Ack{})
 	case protocol.OpMeasure:

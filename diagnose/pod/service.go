@@ -10,11 +10,9 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"time"
 
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/underlay"
 )
 
 const (
@@ -26,8 +24,7 @@ const (
 
 // Service is a Service in the API whose endpoints are test pods.
 type Service struct {
-	host *host.Host
-	as   host.Credentials
+	client
 	name string
 	// slices are the names of its EndpointSlices.
 	slices []string
@@ -35,7 +32,7 @@ type Service struct {
 
 // CreateService creates a Service for test pods. Close deletes it, and what there is of it after an error.
 func CreateService(ctx context.Context, h *host.Host, as host.Credentials, spec connectivity.ServiceSpec) (*Service, connectivity.Service, error) {
-	s := &Service{host: h, as: as, name: NewName()}
+	s := &Service{client: client{h, as}, name: NewName()}
 	created, err := s.create(ctx, spec)
 	return s, created, err
 }
@@ -51,7 +48,7 @@ func StartService(ctx context.Context, h *host.Host, as host.Credentials, endpoi
 func (s *Service) Name() string { return s.name }
 
 func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (connectivity.Service, error) {
-	if err := s.sweep(ctx); err != nil {
+	if err := s.sweep(ctx, servicesPath); err != nil {
 		return connectivity.Service{}, fmt.Errorf("delete what an earlier test left: %w", err)
 	}
 	ports := []any{
@@ -151,14 +148,6 @@ func (s *Service) post(ctx context.Context, path string, object any) ([]byte, er
 	return answer, nil
 }
 
-func (s *Service) remove(ctx context.Context, path string) error {
-	_, err := s.host.API.Call(ctx, s.as, host.Call{Method: http.MethodDelete, Path: path})
-	if err == nil || host.IsNotFound(err) {
-		return nil
-	}
-	return fmt.Errorf("delete %s: %w", path, err)
-}
-
 // Close deletes the Service and its slices, even if ctx has ended.
 func (s *Service) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
@@ -166,33 +155,6 @@ func (s *Service) Close(ctx context.Context) error {
 	errs := []error{s.remove(ctx, servicesPath+"/"+s.name)}
 	for _, name := range s.slices {
 		errs = append(errs, s.remove(ctx, slicesPath+"/"+name))
-	}
-	return errors.Join(errs...)
-}
-
-// sweep deletes test Services of control planes that were lost during a test. Their slices are
-// deleted with them, as they own these.
-func (s *Service) sweep(ctx context.Context) error {
-	answer, err := s.host.API.Call(ctx, s.as, host.Call{Method: http.MethodGet, Path: servicesPath + "?labelSelector=" + testLabel + "%3Dtrue"})
-	if err != nil {
-		return err
-	}
-	var list struct {
-		Items []struct {
-			Metadata struct {
-				Name              string
-				CreationTimestamp time.Time
-			}
-		}
-	}
-	if err := json.Unmarshal(answer, &list); err != nil {
-		return fmt.Errorf("decode the list of Services: %w", err)
-	}
-	var errs []error
-	for _, old := range list.Items {
-		if s.host.Now().Sub(old.Metadata.CreationTimestamp) > underlay.LongestTest {
-			errs = append(errs, s.remove(ctx, servicesPath+"/"+old.Metadata.Name))
-		}
 	}
 	return errors.Join(errs...)
 }

@@ -130,6 +130,8 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 		return w.Value(diagnose.Pod{Addresses: []netip.Addr{h.Address}})
 	case protocol.OpPodReach:
 		return w.Value(diagnose.Reached{Pods: len(r.Aims.Pods), API: true, DNS: true})
+	case protocol.OpWork: // the model has no admission and no scheduler
+		return w.Value([]diagnose.Finding{})
 	case protocol.OpService, protocol.OpServeHost, protocol.OpMeasure, protocol.OpTry:
 		return errors.New("a fake host runs no pods")
 	case protocol.OpFacts:

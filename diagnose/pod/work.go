@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pod
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/poll"
+)
+
+const (
+	podsPath        = "/api/v1/namespaces/kube-system/pods"
+	replicaSetsPath = "/apis/apps/v1/namespaces/kube-system/replicasets"
+	// usersPodsPath is in another namespace, as most webhooks exempt kube-system.
+	usersPodsPath = "/api/v1/namespaces/default/pods?dryRun=All"
+)
+
+// The objects of TryWork. No node matches the pod, which meets the restricted Pod Security Standard.
+const (
+	workMetadata = `"metadata": {"name": %[1]q, "labels": {"` + testLabel + `": "true"}}`
+	workSpec     = `"spec": {"nodeSelector": {"` + testLabel + `": %[1]q}, "automountServiceAccountToken": false, "containers": [{
+		"name": "test", "image": "muster.invalid/none:0", "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}}, "securityContext": {
+			"runAsNonRoot": true, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}}]}`
+	workPod        = `{"apiVersion": "v1", "kind": "Pod", ` + workMetadata + `, ` + workSpec + `}`
+	workReplicaSet = `{"apiVersion": "apps/v1", "kind": "ReplicaSet", ` + workMetadata + `, "spec": {"replicas": 0,
+		"selector": {"matchLabels": {"app": %[1]q}}, "template": {"metadata": {"labels": {"app": %[1]q}}, ` + workSpec + `}}}`
+)
+
+// actTime is how long a controller and the scheduler may take. A new leader needs 15 s, and then its caches.
+const actTime = 45 * time.Second
+
+// TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
+// ReplicaSet without replicas has to be stored and seen by its controller, and the scheduler has to find that a
+// pod fits no node. No container runs, and the objects are deleted.
+func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
+	w := work{client{h, as}, NewName()}
+	// A policy that denies this pod shows that admission works.
+	if err := w.create(ctx, usersPodsPath, workPod); err != nil && !denied(err) {
+		return []diagnose.Finding{*diagnose.NotCreated("pod", err)}
+	}
+	var all []diagnose.Finding
+	for _, one := range []actor{{"kube-controller-manager", "ReplicaSet", replicaSetsPath, workReplicaSet}, {"kube-scheduler", "pod", podsPath, workPod}} {
+		if f := w.try(ctx, one); f != nil {
+			all = append(all, *f)
+		}
+	}
+	return all
+}
+
+type work struct {
+	client
+	name string
+}
+
+// actor is a program, and an object whose status it writes.
+type actor struct{ program, kind, collection, object string }
+
+func (w work) create(ctx context.Context, collection, object string) error {
+	_, err := w.host.API.Call(ctx, w.as, host.Call{Method: http.MethodPost, Path: collection, ContentType: "application/json", Body: fmt.Appendf(nil, object, w.name)})
+	return err
+}
+
+// denied reports whether an error is the decision of a webhook, an admission policy or a quota.
+func denied(err error) bool {
+	status, ok := errors.AsType[*host.StatusError](err)
+	return ok && (status.Code == http.StatusBadRequest || status.Code == http.StatusForbidden || status.Code == http.StatusUnprocessableEntity)
+}
+
+func (w work) try(ctx context.Context, a actor) *diagnose.Finding {
+	path := a.collection + "/" + w.name
+	defer func() { // what stays is deleted by a later test
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
+		defer cancel()
+		_ = errors.Join(w.remove(ctx, path), w.sweep(ctx, a.collection))
+	}()
+	if err := w.create(ctx, a.collection, a.object); denied(err) {
+		return diagnose.TestDenied(a.program, err)
+	} else if err != nil {
+		return diagnose.NotCreated(a.kind, err)
+	}
+	err := poll.Within(ctx, actTime, func(string) {}, func(ctx context.Context) (string, error) {
+		var object struct {
+			Status struct {
+				ObservedGeneration int
+				Conditions         []struct{}
+			}
+		}
+		body, err := w.host.API.Call(ctx, w.as, host.Call{Method: http.MethodGet, Path: path})
+		if err == nil {
+			err = json.Unmarshal(body, &object)
+		}
+		switch {
+		case err != nil:
+			return err.Error(), nil
+		case object.Status.ObservedGeneration == 0 && len(object.Status.Conditions) == 0:
+			return "a new " + a.kind + " gets no status", nil
+		}
+		return "", nil
+	})
+	if err != nil {
+		return diagnose.Idle(a.program, err)
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnose
+
+import (
+	"strings"
+
+	"github.com/muster-project/muster/host"
+)
+
+// NotCreated is the finding that the API server fails to create an object of a kind.
+func NotCreated(kind string, err error) *Finding {
+	fault := "writes-fail"
+	if host.IsWebhookDown(err) {
+		fault = "webhook-down"
+	}
+	return found(fault, "no "+kind+" can be created", err.Error())
+}
+
+// Idle is the finding that the controller manager or the scheduler does not act.
+func Idle(program string, err error) *Finding {
+	f := found("program-idle", program+" does not act", err.Error())
+	f.Remedy = strings.ReplaceAll(f.Remedy, "PROGRAM", program)
+	return f
+}
+
+// TestDenied is the finding that a policy keeps muster from testing a program.
+func TestDenied(program string, err error) *Finding {
+	return found("work-untested", program+" is not tested, as the test's object was denied", err.Error())
+}
