@@ -269,7 +269,7 @@ func cannotTest(err error) *diagnose.Finding {
 
 // start starts a pod on a node that answers.
 func (l *look) start(ctx context.Context, i int, st *Host) {
-	if !st.Asked || st.Bare() || !l.cluster.Hosts[i].IsNode() {
+	if !st.Asked || st.Bare() || !l.cluster.Hosts[i].IsNode() || l.unregistered(i) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, podTime)
@@ -283,6 +283,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 		st.found(diagnose.Start(fmt.Sprintf("no pod could be tried: %v", err)))
 	}
 	st.found(pod.Finding)
+	st.found(pod.Stray)
 	if pod.Finding == nil || !slices.Contains(intended, pod.Finding.Fault) {
 		l.pods[i], st.Pod = pod, &Pod{Starts: len(pod.Addresses) > 0}
 	}
@@ -312,6 +313,12 @@ func (l *look) reach(ctx context.Context, i int, st *Host, aims diagnose.Aims) {
 	}
 }
 
+// unregistered reports whether the API is known to lack a host's Node. No host has a route to its pods then.
+func (l *look) unregistered(i int) bool {
+	_, has := l.nodes[l.cluster.Hosts[i].Name]
+	return l.nodes != nil && !has
+}
+
 // end takes a host's pod back. If it is not asked to, the host does so when the
 // connection ends.
 func (l *look) end(ctx context.Context, st *Host) {
@@ -338,7 +345,7 @@ func (l *look) registered() {
 		n, ok := l.nodes[st.Name]
 		if !ok {
 			st.Node = "absent"
-			if len(st.Findings) == 0 && len(st.Units) == 0 {
+			if st.Asked && !st.Bare() && len(st.Units) == 0 {
 				st.found(diagnose.Absent(st.Name))
 			}
 			continue

@@ -169,6 +169,8 @@ var faults = FaultTable{
 			"correct that before you continue, as the next run does not wait for this workload, and ends its other pods"},
 	{"pod-crashing", "pod", "a pod is in CrashLoopBackOff",
 		"correct what the pod's own log names"},
+	{"pods-stray", "pod", "after `kubectl delete node`, pods of that node run, and neither send nor receive packets",
+		"`muster apply HOST` restarts them with new addresses"},
 	{"pods-apart", "pod", "pods of one node do not reach pods of another; some requests to a Service time out",
 		"on one subnet, the network may drop packets with pods' addresses, as EC2 and OpenStack do: set `network: {encapsulation: always}` and run " +
 			"`muster apply`; between subnets, allow UDP port 8472 (VXLAN), and between all hosts 51820 and 51821 with `backend: wireguard`. `ip route` has a route to each host's pods: `systemctl restart flanneld` sets it again"},

@@ -119,6 +119,9 @@ func rows() []row {
 		{fault: "hosts-apart", find: func(*world) *diagnose.Finding {
 			return diagnose.Faults().Found("hosts-apart", "this host and w-1 do not reach each other", "from w-2 to w-1 (192.0.2.3): no answer")
 		}},
+		{fault: "pods-stray", find: func(*world) *diagnose.Finding {
+			return diagnose.Stray([]step.StrayPod{{Name: "shop/cart-0", Address: peer}})
+		}},
 		{fault: "pods-apart", find: func(*world) *diagnose.Finding {
 			return diagnose.Apart("w-1", peer, timeout, "this host's route to it: 10.244.1.7 via 192.0.2.254 dev eth0")
 		}},

@@ -12,6 +12,7 @@ import (
 type Pod struct {
 	Addresses []netip.Addr `json:",omitempty"` // none if it did not start
 	Finding   *Finding     `json:",omitempty"` // why it did not start
+	Stray     *Finding     `json:",omitempty"` // about the addresses of the host's other pods
 }
 
 // Aims are the addresses that a pod should reach.

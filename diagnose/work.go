@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // NotCreated is the finding that the API server fails to create an object of a kind.
@@ -27,4 +28,16 @@ func Idle(program string, err error) *Finding {
 // TestDenied is the finding that a policy keeps muster from testing a program.
 func TestDenied(program string, err error) *Finding {
 	return found("work-untested", program+" is not tested, as the test's object was denied", err.Error())
+}
+
+// Stray is the finding that pods have addresses of another subnet, or nil without any.
+func Stray(pods []step.StrayPod) *Finding {
+	if len(pods) == 0 {
+		return nil
+	}
+	f := found("pods-stray", "pods have addresses outside the subnet of their node")
+	for _, p := range pods {
+		f.Evidence = append(f.Evidence, p.String())
+	}
+	return f
 }

@@ -109,3 +109,7 @@ const (
 	VIPUser         = "muster-vip"
 	AddressesUser   = "muster-addresses"
 )
+
+// CNIResultsDir is where the runtime's CNI library stores the plugins' input and
+// output for each pod (libcni, cachedInfo).
+const CNIResultsDir = "/var/lib/cni/results"

@@ -18,10 +18,6 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// resultsDir is where the runtime's CNI library stores the plugins' input and
-// output for each pod (libcni, cachedInfo).
-const resultsDir = "/var/lib/cni/results"
-
 // attachment is a pod's connection to the pod network.
 type attachment struct {
 	ContainerID, IfName, NetworkName, NetNS string
@@ -45,7 +41,7 @@ type cniInterface struct{ Name, Mac, Sandbox string }
 // attachments lists the pods that are connected now. The files survive a reboot;
 // the network namespaces that they name do not.
 func (r *Reconciler) attachments() ([]attachment, error) {
-	all, err := r.attachmentsIn(resultsDir)
+	all, err := r.attachmentsIn(templates.CNIResultsDir)
 	return slices.DeleteFunc(all, func(a attachment) bool {
 		_, err := os.Stat(r.Host.Path(a.NetNS))
 		return a.NetNS == "" || err != nil
@@ -237,7 +233,7 @@ func (r *Reconciler) removeOrphans(ctx context.Context, have []HostPortRule) err
 		if _, seen := orphans[rule.Container]; seen || rule.Container == "" {
 			continue
 		}
-		files, err := filepath.Glob(r.Host.Path(resultsDir) + "/*-" + rule.Container + "-*")
+		files, err := filepath.Glob(r.Host.Path(templates.CNIResultsDir) + "/*-" + rule.Container + "-*")
 		if err != nil || len(files) > 0 {
 			continue
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/cri"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -60,6 +61,10 @@ func Start(ctx context.Context, h *host.Host, reserved connectivity.Reservation)
 	if plugin := foreignPlugin(status.CNI); plugin != "" {
 		return nil, diagnose.Pod{Finding: diagnose.Untested(plugin)}
 	}
+	stray, err := step.StrayPods(h)
+	if err != nil {
+		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod gets a network here: %v", err))}
+	}
 	id := NewName()
 	if err := sandbox(ctx, runtime, id); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(err.Error())}
@@ -68,7 +73,7 @@ func Start(ctx context.Context, h *host.Host, reserved connectivity.Reservation)
 	if err := p.connect(ctx, status.CNI, config{ID: id, Reserved: reserved}); err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod gets a network here: %v", errors.Join(err, p.Close(ctx))))}
 	}
-	return p, diagnose.Pod{Addresses: p.addresses}
+	return p, diagnose.Pod{Addresses: p.addresses, Stray: diagnose.Stray(stray)}
 }
 
 // NewName returns a name for an object of a test, which no other one has.

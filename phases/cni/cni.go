@@ -87,6 +87,9 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if c.Network.InstalledLater() {
 		ready.Steps = step.List{step.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute}}
 	}
+	if c.Network.CNI != inventory.CustomCNI {
+		ready.Steps = append(ready.Steps, step.NoStrayPods{Timeout: 6 * time.Minute})
+	}
 	if len(c.Network.Manifests) > 0 {
 		ready.Needs = append(ready.Needs, applied(c))
 	}

@@ -73,6 +73,7 @@ var kinds = map[string]reflect.Type{
 	"revert":           reflect.TypeFor[Revert](),
 	"rollout":          reflect.TypeFor[Rollout](),
 	"running":          reflect.TypeFor[Running](),
+	"no-stray-pods":    reflect.TypeFor[NoStrayPods](),
 	"searchable":       reflect.TypeFor[Searchable](),
 	"serves":           reflect.TypeFor[Serves](),
 	"serving-from":     reflect.TypeFor[ServingFrom](),

@@ -78,7 +78,7 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 // byKind decides on steps that have no inverse: with a reason they cannot be undone, and without they need not be.
 func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided bool) {
 	switch s := s.(type) {
-	case Image, Staged, Module, User, OldVersions, Backup, Fingerprints, NotLeader, Unshared, NoLocalVolumes, NoAddonClaims, Labels, PolicyModule, Searchable:
+	case Image, Staged, Module, User, OldVersions, Backup, Fingerprints, NotLeader, Unshared, NoLocalVolumes, NoAddonClaims, Labels, PolicyModule, Searchable, NoStrayPods:
 		return "", true
 	case Authority, SigningKey, SharedKey, Trust, Certificate, Identity, ServingFrom, TLSSecret, EncryptionKeys, RetireKeys:
 		return ReasonKeys, true
