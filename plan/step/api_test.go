@@ -116,3 +116,19 @@ func TestNodeReadySaysWhy(t *testing.T) {
 		t.Errorf("without a subnet: %v", err)
 	}
 }
+
+func TestObjectThatIsRightDoesNotNeedAWebhook(t *testing.T) {
+	w := steptest.New(t)
+	object := func(data string) step.Object {
+		return step.Object{As: admin, Path: configMaps, Name: "hosts", YAML: "{apiVersion: v1, kind: ConfigMap, data: " + data + "}"}
+	}
+	if err := object("{a: x, b: z}").Do(t.Context(), w.Host); err != nil {
+		t.Fatal(err)
+	}
+	noWebhook(w)
+	for data, want := range map[string]bool{"{a: x}": true, "{a: z}": false, "{c: x}": false} {
+		if done, err := object(data).Done(t.Context(), w.Host); done != want || (err == nil) != want {
+			t.Errorf("%s: %t, %v", data, done, err)
+		}
+	}
+}

@@ -49,7 +49,8 @@ func (o Object) url(query string) string {
 }
 
 // Done compares the object with the result of a dry-run apply. So defaults, other
-// managers' fields and conversions do not count as differences.
+// managers' fields and conversions do not count as differences. While a webhook keeps that from
+// working, it is enough that the object has all fields: the webhook's pod may wait for this run.
 func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if o.File != "" { // a check runs before it is installed
 		if _, err := os.Stat(h.Path(o.File)); errors.Is(err, fs.ErrNotExist) {
@@ -65,6 +66,9 @@ func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 			return false, err
 		}
 		want, err := o.apply(ctx, h, "&dryRun=All")
+		if host.IsWebhookDown(err) && o.isPartOf(h, have) {
+			return true, nil
+		}
 		if err != nil {
 			return false, err
 		}
