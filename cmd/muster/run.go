@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -198,28 +197,6 @@ func columnsOf(out io.Writer) int {
 		return w.Columns()
 	}
 	return 0
-}
-
-// foldWords breaks the lines of a text between words, and indents what follows a break. Unlike fold it
-// leaves longer words whole, such as paths, and with 0 columns all of the text.
-func foldWords(text string, columns int) string {
-	if columns == 0 {
-		return text
-	}
-	lines := strings.Split(text, "\n")
-	for i, line := range lines {
-		indent := strings.Repeat(" ", len(line)-len(strings.TrimLeft(line, " "))+2)
-		used := -1 // no space comes before the first word
-		words := strings.Split(line, " ")
-		for k, word := range words {
-			size := utf8.RuneCountInString(word)
-			if used += 1 + size; used > columns && used-size > len(indent) {
-				words[k], used = "\n"+indent+word, len(indent)+size
-			}
-		}
-		lines[i] = strings.ReplaceAll(strings.Join(words, " "), " \n", "\n")
-	}
-	return strings.Join(lines, "\n")
 }
 
 // remedyFor says what to do about a failed step.

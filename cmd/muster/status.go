@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
@@ -128,29 +127,4 @@ func findingText(about string, f diagnose.Finding) string {
 		lines += wrap("    ", line)
 	}
 	return lines + wrap("  ", "next: "+f.Remedy)
-}
-
-// wrap breaks a line so that it fits; what follows the first part is indented
-// further.
-func wrap(indent, line string) string {
-	var lines strings.Builder
-	for i, part := range fold(line, width-len(indent)-2) {
-		if i > 0 {
-			part = "  " + part
-		}
-		lines.WriteString(strings.TrimRight(indent+part, " ") + "\n")
-	}
-	return lines.String()
-}
-
-// paragraph breaks a text into lines that a terminal shows whole, without an indent or a last newline.
-func paragraph(text string) string { return strings.Join(fold(text, width), "\n") }
-
-// fold breaks a line between words.
-func fold(line string, width int) []string {
-	parts := strings.Split(text.WrapSoft(line, width), "\n")
-	for i, part := range parts {
-		parts[i] = strings.TrimRight(part, " ") // it is padded
-	}
-	return parts
 }

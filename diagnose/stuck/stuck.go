@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/remote"
 )
 
 // Report is what is stuck; it is what `muster diagnose stuck -o json` prints.
@@ -44,13 +45,27 @@ func (o Object) String() string {
 	return o.Kind + " " + objects.Meta{Namespace: o.Namespace, Name: o.Name}.String()
 }
 
-// kubectl returns a command of kubectl for the object.
-func (o Object) kubectl(verb, more string) string {
-	namespace := ""
+// patch returns the command that removes the object's finalizers. The name of a Role may have any character
+// but / and %, and look like an option.
+func (o Object) patch() string {
+	argv := []string{"kubectl"}
 	if o.Namespace != "" {
-		namespace = "-n " + o.Namespace + " "
+		argv = append(argv, "-n", o.Namespace)
 	}
-	return strings.TrimSpace(fmt.Sprintf("kubectl %s%s %s %s %s", namespace, verb, o.Kind, o.Name, more))
+	target := []string{o.Kind, o.Name}
+	if strings.HasPrefix(o.Name, "-") {
+		target = []string{o.Kind + "/" + o.Name}
+	}
+	return quoted(slices.Concat(argv, []string{"patch"}, target)...) + ` --type=merge -p '{"metadata":{"finalizers":null}}'`
+}
+
+// quoted returns words for a shell, which has no way to write a NUL byte.
+func quoted(words ...string) string {
+	text, err := remote.Quote(words)
+	if err != nil {
+		return "# the name has a NUL byte:"
+	}
+	return text
 }
 
 // How long something may take before it counts as stuck.
@@ -116,7 +131,7 @@ func (v *view) found(o Object, f *diagnose.Finding, words map[string]string) {
 			return
 		}
 	}
-	all := map[string]string{"NAMESPACE": o.Namespace, "NAME": o.Name, "KIND": o.Kind, "PATCH": o.kubectl("patch", `--type=merge -p '{"metadata":{"finalizers":null}}'`)}
+	all := map[string]string{"NAMESPACE": o.Namespace, "NAME": quoted(o.Name), "KIND": o.Kind, "PATCH": o.patch()}
 	maps.Copy(all, words)
 	// Longer words first: one is the beginning of another.
 	names := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return len(b) - len(a) })
