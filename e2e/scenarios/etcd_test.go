@@ -21,6 +21,7 @@ func TestThreeMembers(t *testing.T) {
 		{Name: "w-1", Roles: []string{"worker", "etcd"}},
 		{Name: "w-2", Roles: []string{"worker", "etcd"}},
 	}})
+	u.edit(t, "\nhosts:", "\netcd: {quota: 32Mi}\nhosts:")
 	t.Log(u.muster(t, "init"))
 	u.allReady(t, "cp-1", "w-1", "w-2")
 	const health = "/opt/muster/bin/muster-etcd health --config /etc/muster/etcd.yaml"
@@ -53,4 +54,6 @@ func TestThreeMembers(t *testing.T) {
 		}
 		return nil
 	})
+	u.runsAgain(t, time.Minute)
+	inOrder(t, []part{{"an older copy of a member", u.rewoundMember}, {"a full database", u.fullEtcd}})
 }
