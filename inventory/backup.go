@@ -31,6 +31,8 @@ type BackupCopy struct {
 	Keep      int    // how many backups of each control plane; 0 is Backup.Keep
 	// Credentials is a file on the control planes with the S3 access key.
 	Credentials string
+	// CA is a file there with the CA of the S3 server; empty are those of the system.
+	CA string
 }
 
 // Limits and defaults of backups.
@@ -105,6 +107,7 @@ func (r *reader) backupCopy(v value) BackupCopy {
 		},
 		"hostKey":     func(v value) { c.HostKey = r.hostKey(v) },
 		"s3":          func(v value) { c.S3 = r.url(v, "https", "write it as https://s3.example.org/BUCKET/PREFIX") },
+		"ca":          func(v value) { c.CA = r.hostPath(v, "write it as /etc/muster/backup-ca.crt") },
 		"region":      func(v value) { c.Region = r.text(v) },
 		"keep":        func(v value) { c.Keep = r.keep(v) },
 		"credentials": func(v value) { c.Credentials = r.hostPath(v, "write it as "+backupCredentials) },

@@ -104,6 +104,7 @@ type normalCopy struct {
 	Region      string `yaml:"region,omitempty"`
 	Keep        int    `yaml:"keep,omitempty"`
 	Credentials string `yaml:"credentials,omitempty"`
+	CA          string `yaml:"ca,omitempty"`
 }
 
 type normalCertificates struct {

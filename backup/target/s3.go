@@ -93,6 +93,8 @@ func (b bucket) Put(ctx context.Context, name string, r io.Reader, size int64) e
 	}
 	_, err := b.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
 		ContentType: "application/octet-stream", PartSize: max(partSize, uint64(size)/5000), NumThreads: 1,
+		// Object Lock needs a checksum. For it each part is read into memory, from where it can be sent again.
+		SendContentMd5: true,
 	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)

@@ -3,10 +3,15 @@
 package target_test
 
 import (
+	"crypto/rand"
+	"encoding/pem"
+	"io"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/johannesboyne/gofakes3"
@@ -68,5 +73,41 @@ func TestS3(t *testing.T) {
 	c.S3.Credentials = credentials(t, 0o644)
 	if err := target.Use(t.Context(), c, list); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("credentials that all can read: %v", err)
+	}
+}
+
+// The server refuses an upload without a checksum, as one with Object Lock does, and is busy at each first attempt.
+func TestS3WithObjectLockAndThrottling(t *testing.T) {
+	backend := s3mem.New()
+	if err := backend.CreateBucket("backups"); err != nil {
+		t.Fatal(err)
+	}
+	var tried sync.Map
+	s3 := gofakes3.New(backend).Server()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, again := tried.LoadOrStore(r.Method+r.URL.String(), true)
+		switch upload := r.Method == http.MethodPut; {
+		case upload && r.Header.Get("Content-MD5") == "":
+			w.WriteHeader(http.StatusBadRequest)
+		case upload && !again:
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			s3.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	ca := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := backup.Target{Name: "bucket", S3: &backup.S3{Endpoint: server.URL, Bucket: "backups", Credentials: credentials(t, 0o600), CA: ca}}
+	for name, size := range map[string]int64{"one-part": 1000, "two-parts": 17 << 20} {
+		if err := target.Use(t.Context(), c, func(s backup.Store) error { return s.Put(t.Context(), name, io.LimitReader(rand.Reader, size), size) }); err != nil {
+			t.Fatal(err)
+		}
+		if stored, err := backend.HeadObject("backups", name); err != nil || stored.Size != size {
+			t.Errorf("%s: %+v, %v", name, stored, err)
+		}
 	}
 }

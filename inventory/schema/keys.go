@@ -255,6 +255,7 @@ func dataSections() map[string][]Key {
 			{"s3", one(Text), "", "https://server/bucket/prefix"},
 			{"region", one(Text), "", "region of the bucket"},
 			{"credentials", one(Text), "/etc/muster/backup-credentials", "file on the control planes with the access key"},
+			{"ca", one(Text), "", "file on the control planes with the CA of the S3 server; default: those of the system"},
 			{"keep", one(Number), "", "how many backups of each control plane; default: backup.keep"},
 		},
 		"standby": {

@@ -142,9 +142,7 @@ func config(c phases.Cluster, h inventory.Host) backup.Config {
 	for i, place := range c.Backup.Copies {
 		t := target(i, place)
 		t.Keep = cmp.Or(place.Keep, c.Backup.Keep)
-		if t.S3 != nil {
-			t.S3.Proxy = c.Proxy.HTTPS
-		}
+		t.S3 = bucket(place, c.Proxy)
 		b.Copies = append(b.Copies, t)
 	}
 	return b
@@ -170,6 +168,9 @@ func reads(b backup.Config) []string {
 	for _, t := range b.Copies {
 		if t.S3 != nil {
 			all = append(all, t.S3.Credentials)
+		}
+		if t.S3 != nil && t.S3.CA != "" {
+			all = append(all, t.S3.CA)
 		}
 	}
 	slices.Sort(all)
@@ -201,10 +202,6 @@ func target(i int, place inventory.BackupCopy) backup.Target {
 		t.SFTP = &backup.SFTP{
 			Address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "22")), User: u.User.Username(), Directory: u.Path, HostKeys: []string{place.HostKey},
 		}
-	}
-	if u, err := url.Parse(place.S3); err == nil && place.S3 != "" {
-		bucket, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
-		t.S3 = &backup.S3{Endpoint: u.Scheme + "://" + u.Host, Bucket: bucket, Prefix: prefix, Region: place.Region, Credentials: place.Credentials}
 	}
 	return t
 }
