@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,8 @@ type Host struct {
 	CertificateEnds *time.Time `json:"certificateEnds,omitempty"`
 	// Findings are what is wrong, each with its evidence and what to do.
 	Findings []diagnose.Finding `json:"findings"`
+	// Error is why the host, or on a control plane the API, could not be asked. Findings has it with a remedy.
+	Error string `json:"error,omitempty"`
 }
 
 // Pod is what came of a pod that was started on a node.
@@ -238,6 +241,7 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 	}
 	down, err := l.units(ctx, h)
 	if err != nil {
+		st.Error = err.Error()
 		st.found(diagnose.Unreachable(err))
 		return
 	}
@@ -336,8 +340,11 @@ func (l *look) end(ctx context.Context, st *Host) {
 func (l *look) registered() {
 	for i := range l.status.Hosts {
 		st := &l.status.Hosts[i]
-		if l.noAPI != nil && l.cluster.Hosts[i].Has(inventory.ControlPlane) && len(st.Findings) == 0 {
-			st.found(diagnose.NoNodes(l.noAPI))
+		if l.noAPI != nil && l.cluster.Hosts[i].Has(inventory.ControlPlane) {
+			st.Error = cmp.Or(st.Error, l.noAPI.Error())
+			if len(st.Findings) == 0 {
+				st.found(diagnose.NoNodes(l.noAPI))
+			}
 		}
 		if st.Node == "-" || l.noAPI != nil {
 			continue

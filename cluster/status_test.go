@@ -279,3 +279,12 @@ func TestBareHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestHostsHaveTheirErrors(t *testing.T) {
+	st := look(t, &hosts{dead: "w-2"})
+	for i, want := range []string{"connection refused", "", "no answer within 15s"} {
+		if got := st.Hosts[i].Error; !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: %q, want %q", st.Hosts[i].Name, got, want)
+		}
+	}
+}
