@@ -12,6 +12,7 @@ GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname
 RELEASED := 9fac7d36
 TAGS := browser,clients,emulated,former,kernel,peers,qemu,soak,vm
 GOLANGCI := $(CACHE)/tools/golangci-lint-2.15.0
+APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 
 # Both lie in the lab's own folder and leave with it: your kubeconfig is not
 # touched.
@@ -62,10 +63,21 @@ test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios vagrant)
 test: tools unit e2e ## unit tests, real kernel, the life of a cluster on virtual machines; CONTRIBUTING.md lists the rest
 
 .PHONY: unit
-unit: tools oracle ## tests that need no machine
+unit: tools oracle apidiff ## tests that need no machine
 	$(GO) vet -tags $(TAGS) ./...
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/muster
 	$(GOTEST) --packages ./...
+
+# The version of the agent's protocol is a constant whose value is meant to change.
+.PHONY: apidiff
+apidiff: $(CACHE)/api-$(RELEASED) ## the importable packages outside e2e have all that those of the first release have
+	changes=$$($(APIDIFF) -m -incompatible $< $$($(GO) list -m)) && \
+	  ! grep -vE '^$$|^- (\./|package .*/)e2e/|^- \./agent/protocol\.Version: value changed' <<<"$$changes"
+
+$(CACHE)/api-$(RELEASED):
+	rm -rf $@.source && mkdir -p $@.source && git archive $(RELEASED) | tar -x -C $@.source
+	cd $@.source && $(APIDIFF) -m -w api $$($(GO) list -m) && mv api $@
+	rm -rf $@.source
 
 # Modules of their own: they import k8s.io/kubernetes. -mod=mod lets them follow
 # the versions of the main module.

@@ -28,7 +28,7 @@ func TestEarlierVersion(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-earlier", Kubernetes: earlierKubernetes, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}
 	bare := u.states(t, machines...)
-	old := u.earlier(t)
+	old := u.earlier(t, earlier)
 	t.Log(old.muster(t, "init"))
 	old.muster(t, "sample")
 	u.hello(t)
@@ -49,6 +49,30 @@ func TestEarlierVersion(t *testing.T) {
 	u.reset(t, bare)
 }
 
+// TestReleasedVersion has this muster change, undo, restore and reset what the first release has installed and backed up.
+func TestReleasedVersion(t *testing.T) {
+	s := newServers(t, lab.Spec{Name: "e2e-released", Machines: lab.Standard(1, 1, 0, 1536)})
+	old := s.earlier(t, "9fac7d36")
+	old.muster(t, "init")
+	old.muster(t, "sample")
+	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
+	old.muster(t, "backup", "create", "--to", s.dir)
+	before := s.containers(t)
+	t.Log(s.muster(t, "apply"))
+	if diff := difference(before, s.containers(t)); diff != "" {
+		t.Errorf("containers were restarted:\n%s", diff)
+	}
+	s.unchanged(t)
+	s.muster(t, "status")
+	t.Log(s.muster(t, "undo", "--yes"))
+	s.answers(t)
+	s.kubectl(t, "delete", "secret", "password")
+	t.Log(s.muster(t, "restore", s.backupFile(t), "--yes"))
+	s.kubectl(t, "get", "secret", "password")
+	s.runsAgain(t, time.Minute)
+	s.leave(t)
+}
+
 // nextPatch has the inventory name the release of the same minor that this muster builds.
 func (u *user) nextPatch(t *testing.T) {
 	t.Helper()
@@ -63,12 +87,12 @@ func (u *user) nextPatch(t *testing.T) {
 	u.muster(t, "bundle", "build")
 }
 
-// earlier returns the same person with the earlier muster.
-func (u *user) earlier(t *testing.T) *user {
+// earlier returns the same person with the muster of a commit.
+func (u *user) earlier(t *testing.T, commit string) *user {
 	t.Helper()
 	bundle := "MUSTER_BUNDLE=" + t.TempDir()
 	old := *u
-	old.dir, old.env = programs(t, sourceOf(t, earlier), bundle), append(u.env, bundle)
+	old.dir, old.env = programs(t, sourceOf(t, commit), bundle), append(u.env, bundle)
 	return &old
 }
 
