@@ -179,10 +179,23 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	}
 	p.Tasks = append(append(p.Tasks, begin), keys...)
 	p = p.Following(g.stop(c.Inventory, s, member.Name))
-	if findings := c.Findings(s, c.Names(), g.Ignore); preflight.Errors(findings) > 0 {
+	if findings := c.Findings(s.moved(c.Inventory), c.Names(), g.Ignore); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
 	return p, cmp.Or(Converge{}.keepsBackups(s.Applied), p.Check()) // or the other hosts could not join
+}
+
+// moved returns the state in which the marks have the inventory's addresses. A restore begins a new etcd, so that
+// all hosts may have other ones.
+func (s State) moved(inv inventory.Inventory) State {
+	s.Facts = maps.Clone(s.Facts)
+	for _, h := range inv.Hosts {
+		if f, asked := s.Facts[h.Name]; asked {
+			f.Mark = preflight.Moved(f.Mark, h)
+			s.Facts[h.Name] = f
+		}
+	}
+	return s
 }
 
 // restoring returns an error if a restore has changed keys and was interrupted: with them, the former

@@ -142,6 +142,9 @@ func (r runner) run(ctx context.Context, e *embed.Etcd) error {
 	defer e.Close()
 	_ = os.Remove(startMark(r.c.DataDir))
 	r.reached("ready to learn")
+	if err := r.readdress(ctx, e.Server); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	voter, corrupt := make(chan struct{}), make(chan error, 1)

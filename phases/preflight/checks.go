@@ -48,7 +48,8 @@ var checks = []check{
 	{"cluster", Error, otherCluster,
 		"no cluster, or this one", "run `muster reset` with the inventory of that cluster first"},
 	{"unchangeable", Error, changed,
-		"the settings that the host was installed with", "undo the edit. To change a control plane's address, run `muster remove` before the edit and `muster join` after it; other settings need a new cluster"},
+		"the settings that the host was installed with", "undo the edit. To change the address of one of several control planes, run `muster remove` before the edit and `muster join` after it; " +
+			"if all have moved, run `muster backup download` and `muster restore FILE`. Other settings need a new cluster"},
 	{"foreign-kubernetes", Error, foreign,
 		"no other Kubernetes or container runtime that runs or starts at boot",
 		"remove it, or stop it with `systemctl disable --now`. This includes Docker: it shares containerd's socket and data with the cluster, and its firewall rules drop the pods' packets"},
@@ -81,7 +82,7 @@ var checks = []check{
 		"a different machine-id on each host", "on a cloned machine, run: rm /etc/machine-id /var/lib/dbus/machine-id; systemd-machine-id-setup; reboot"},
 	{"address", Error, missingAddress,
 		"the inventory's addresses on one of the host's interfaces",
-		"enable the interface, or correct the inventory. In a running cluster `muster apply` gives a worker its new address; any other host needs its old one"},
+		"enable the interface, or correct the inventory. In a running cluster `muster apply` gives a worker, or the only control plane, its new address"},
 	{"vip", Error, strayVIP,
 		"api.vip in a subnet of the control plane's interface", "write an unused address of that subnet in the inventory (api: vip): clients cannot reach an address of another subnet there"},
 	{"load-balancer", Warning, strayPool,

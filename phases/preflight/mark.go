@@ -48,6 +48,17 @@ func HostName(mark string) string {
 	return ""
 }
 
+// Moved returns the mark of a host with the addresses that the inventory has for it.
+func Moved(mark string, h inventory.Host) string {
+	lines := strings.SplitAfter(mark, "\n")
+	for i, line := range lines {
+		if strings.HasPrefix(line, "address: ") {
+			lines[i] = "address: " + list(h.Addresses()) + "\n"
+		}
+	}
+	return strings.Join(lines, "")
+}
+
 // Network returns the network of pods and the node mask in the mark of a host.
 func Network(mark string) inventory.Network {
 	var n inventory.Network
@@ -88,8 +99,10 @@ func follows(s subject, had, want string) bool {
 	case "pods":
 		pods, known := networks(had)
 		return known && s.inventory.Network.Contains(pods) && !s.inventory.Network.PodsBySize
-	case "address": // of a worker, which no other host has in its configuration: DHCP may change it
-		return !h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
+	case "address": // of a worker, or of the only server: no member of etcd has to find it
+		other := func(name string) bool { return name != h.Name }
+		alone := !slices.ContainsFunc(ControlPlanes(s.facts.Mark+s.mark), other)
+		return alone || !h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
 	case "cni":
 		return inventory.CanChangeCNI(strings.TrimPrefix(had, "cni: "), strings.TrimPrefix(want, "cni: "))
 	case "control plane", "etcd":
