@@ -68,11 +68,10 @@ unit: tools oracle apidiff ## tests that need no machine
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/muster
 	$(GOTEST) --packages ./...
 
-# The version of the agent's protocol is a constant whose value is meant to change.
 .PHONY: apidiff
 apidiff: $(CACHE)/api-$(RELEASED) ## the importable packages outside e2e have all that those of the first release have
 	changes=$$($(APIDIFF) -m -incompatible $< $$($(GO) list -m)) && \
-	  ! grep -vE '^$$|^- (\./|package .*/)e2e/|^- \./agent/protocol\.Version: value changed' <<<"$$changes"
+	  ! grep -vEf .ci/apidiff-accepted <<<"$$changes"
 
 $(CACHE)/api-$(RELEASED):
 	rm -rf $@.source && mkdir -p $@.source && git archive $(RELEASED) | tar -x -C $@.source
