@@ -42,6 +42,6 @@ ip address add TO/24 dev vec0
 ip route replace 10.77.0.0/24 dev vec0 src TO
 ip route replace table local local TO dev vec0 src TO
 nft 'add table ip moved; add chain ip moved in { type filter hook input priority 0; }; add rule ip moved in ip daddr FROM ip saddr != 10.77.0.1 drop'`))
-		u.edit(t, "address: "+from+end+",", "address: "+to+end+",")
+		u.edit(t, "address: "+from+end+"\n", "address: "+to+end+"\n")
 	}
 }

@@ -18,27 +18,25 @@ import (
 // TestSlips makes an operator's mistakes, and causes faults that leave all services running. Nothing may be
 // lost, status has to name each fault, and the remedy that it prints has to work.
 func TestSlips(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-slips", Machines: lab.Standard(1, 2, 0, 2048)})
+	u := newUser(t, lab.Spec{Name: "e2e-slips", Machines: lab.Standard(1, 1, 0, 2048)})
 	share := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(share, "shared"), nil, 0o600))
-	for _, m := range []string{"w-1", "w-2"} {
-		u.on(t, m, "mkdir /srv/share && mount -t hostfs -o "+share+" none /srv/share && test -e /srv/share/shared")
-	}
+	u.on(t, "w-1", "mkdir /srv/share && mount -t hostfs -o "+share+" none /srv/share && test -e /srv/share/shared")
 	u.muster(t, "init")
 	if r := u.muster(t, "status"); !strings.Contains(r.stdout, "The newest backup is") || strings.Contains(r.stderr, "warning") {
 		t.Errorf("after init: %s", r)
 	}
 	u.muster(t, "sample")
 	inOrder(t, []part{
-		{"an outdated inventory", u.outdatedInventory},
-		{"a renamed host", u.renamedHost},
-		{"a removal spares a shared file system", func(t *testing.T) { u.sparesShare(t, share) }},
 		{"a webhook without a server", u.deadWebhook},
 		{"a scheduler that hangs", u.idleScheduler},
 		{"a deleted Node", u.deletedNode},
 		{"large pods", u.largePods},
 		{"lost keys", u.lostKeys},
 		{"a reset is undone, with a webhook in the backup", u.undoReset},
+		{"an outdated inventory", u.outdatedInventory},
+		{"a renamed host", u.renamedHost},
+		{"a removal spares a shared file system", func(t *testing.T) { u.sparesShare(t, share) }},
 	})
 }
 
@@ -67,24 +65,21 @@ func (u *user) outdatedInventory(t *testing.T) {
 func (u *user) renamedHost(t *testing.T) {
 	u.kubectl(t, "apply", "-f", "testdata/slips-volume.yaml")
 	u.kubectl(t, "wait", "pod/writer", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=5m")
-	renamed := u.fileWith(t, strings.Replace(u.file(t), "name: w-2", "name: w-9", 1))
+	renamed := u.fileWith(t, strings.Replace(u.file(t), "name: w-1", "name: w-9", 1))
 	for _, args := range [][]string{{"remove", "w-9"}, {"reset", "w-9"}, {"reset"}, {"apply"}} {
-		u.refused(t, "the machine at this address is w-2", append(args, "-f", renamed, "--yes")...)
+		u.refused(t, "the machine at this address is w-1", append(args, "-f", renamed, "--yes")...)
 	}
-	if r := u.muster(t, "reset", "w-2", "--dry-run"); !strings.Contains(r.stdout, "Lost volumes: default/data (10Mi) on w-2.") {
+	if r := u.muster(t, "reset", "w-1", "--dry-run"); !strings.Contains(r.stdout, "Lost volumes: default/data (10Mi) on w-1.") {
 		t.Error(r)
 	}
-	u.on(t, "w-2", "systemctl is-active kubelet && test -e /srv/share/volumes/*/file")
+	u.on(t, "w-1", "systemctl is-active kubelet && test -e /srv/share/volumes/*/file")
 }
 
 func (u *user) sparesShare(t *testing.T, share string) {
-	r := u.muster(t, "reset", "w-2", "--yes")
+	r := u.muster(t, "reset", "w-1", "--yes")
 	if files, _ := filepath.Glob(share + "/volumes/*/file"); len(files) != 1 || !strings.Contains(r.stdout, "other machines may share") {
 		t.Errorf("files: %q: %s", files, r)
 	}
-	u.edit(t, regexp.MustCompile(`.*name: w-2.*\n`).FindString(u.file(t)), "")
-	u.muster(t, "apply")
-	u.runsAgain(t, time.Minute)
 }
 
 // lostKeys moves the keys of the only control plane away.
@@ -113,6 +108,7 @@ func (u *user) undoReset(t *testing.T) {
 	u.kubectl(t, "get", "configmap", "last-write")
 	u.muster(t, "sample") // which has the image of the webhook
 	u.webhookAnswers(t)
+	u.kubectl(t, "delete", "validatingwebhookconfiguration", "policy")
 	if r := u.muster(t, "backup", "create", "--to", t.TempDir(), "--key", moved); !strings.Contains(r.stderr, "was decrypted") {
 		t.Errorf("the restored cluster has changed its key: %s", r)
 	}

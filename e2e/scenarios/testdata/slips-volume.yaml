@@ -10,7 +10,6 @@ kind: Pod
 metadata: {name: writer}
 spec:
   restartPolicy: Never
-  nodeSelector: {kubernetes.io/hostname: w-2}
   containers:
   - {name: main, image: "muster.local/agnhost:2.66.1", command: [sh, -c, "hostname > /data/file"], volumeMounts: [{name: data, mountPath: /data}]}
   volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
