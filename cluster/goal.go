@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/all"
+	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
@@ -161,7 +162,10 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if order != nil {
 		p = order.Order(whole, p)
 	}
-	if p, err = g.withEtcd(c, s, p.Following(leaves).Without(s.isLeftOut)); err != nil {
+	if p, err = g.quotaFirst(whole, s, p.Following(leaves)); err != nil {
+		return plan.Plan{}, err
+	}
+	if p, err = g.withEtcd(c, s, p.Without(s.isLeftOut)); err != nil {
 		return p, err
 	}
 	if len(g.Hosts) > 0 {
@@ -176,6 +180,15 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 		return p, &UnfitError{findings}
 	}
 	return p, g.keepsBackups(s.Applied)
+}
+
+// quotaFirst has a plan for the whole cluster begin with a larger quota for a full etcd.
+func (g Converge) quotaFirst(c phases.Cluster, s State, p plan.Plan) (plan.Plan, error) {
+	if len(g.Hosts) > 0 || g.Phase != "" {
+		return p, nil
+	}
+	tasks, err := etcd.RaiseQuota(c, s.Members)
+	return p.Following(tasks), err
 }
 
 // Sample runs a Deployment whose Service answers on every node.

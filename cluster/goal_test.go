@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/phasestest"
@@ -198,5 +199,24 @@ func TestSampleNeedsAWorker(t *testing.T) {
 	c.Inventory = inventory.Inventory{Hosts: c.Inventory.WithRole(inventory.ControlPlane)}
 	if err := c.Validate(cluster.Sample{}); err == nil || !strings.Contains(err.Error(), "role worker") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAFullEtcdGetsItsQuotaFirst(t *testing.T) {
+	s := running()
+	f := s.Facts["cp-1"]
+	f.Member, f.Database, f.Signs = true, true, true
+	s.Facts["cp-1"] = f
+	for size, first := range map[int64]bool{1 << 30: true, 1 << 20: false} {
+		s.Members = []etcd.Member{{Name: "cp-1", Healthy: true, DBSize: size, DBQuota: 1 << 30}}
+		p, err := planner(t).Plan(s, cluster.Converge{})
+		if err := errors.Join(err, p.Check()); err != nil {
+			t.Fatal(err)
+		}
+		for _, task := range p.Tasks {
+			if len(task.Needs) == 0 && (task.ID() == "cp-1/etcd/quota" && task.Lane == "") != first {
+				t.Errorf("with %d bytes the plan begins with %s", size, task.ID())
+			}
+		}
 	}
 }

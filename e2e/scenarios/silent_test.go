@@ -109,7 +109,7 @@ func (u *user) fullEtcd(t *testing.T) {
 	u.runsAgain(t, time.Minute)
 
 	fill()
-	u.refused(t, "raise `etcd.quota` in the inventory and run `muster apply`", defrag...)
+	u.refused(t, "raise `etcd.quota` in the inventory and run `muster apply`", "status")
 	u.edit(t, "quota: 32Mi", "quota: 1Gi")
 	t.Log(u.muster(t, "apply"))
 	u.runsAgain(t, time.Minute)

@@ -145,10 +145,18 @@ func initialFile(i etcd.Initial, h inventory.Host) (step.File, error) {
 	return step.File{Path: templates.EtcdInitialPath, Mode: 0o644, Data: string(data)}, nil
 }
 
-func member(c phases.Cluster, h inventory.Host) (step.List, error) {
-	config, err := config(c, h).Render()
+func configFile(c phases.Cluster, h inventory.Host) (step.File, error) {
+	data, err := config(c, h).Render()
 	if err != nil {
-		return nil, fmt.Errorf("etcd configuration of %s: %w", h.Name, err)
+		return step.File{}, fmt.Errorf("etcd configuration of %s: %w", h.Name, err)
+	}
+	return step.File{Path: templates.EtcdConfigPath, Mode: 0o644, Data: string(data)}, nil
+}
+
+func member(c phases.Cluster, h inventory.Host) (step.List, error) {
+	config, err := configFile(c, h)
+	if err != nil {
+		return nil, err
 	}
 	unit, err := phases.File(phases.Unit(templates.EtcdService), templates.EtcdUnit{})
 	if err != nil {
@@ -160,7 +168,7 @@ func member(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	steps := step.List{
 		step.Directory{Path: templates.EtcdDataDir, Mode: 0o700, Owner: templates.EtcdUser, Whole: true},
-		step.File{Path: templates.EtcdConfigPath, Mode: 0o644, Data: string(config)},
+		config,
 		initial,
 		unit,
 	}
