@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package released
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/agent/records"
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/etcd/member"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/saved"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
+)
+
+const first = "testdata/9fac7d36/"
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(first + name)
+	must(t, err)
+	return data
+}
+
+// keepsLines fails unless what was read and written again has all lines of the sample, in their order.
+func keepsLines(t *testing.T, sample, again []byte) {
+	t.Helper()
+	rest := string(again)
+	for line := range strings.Lines(string(sample)) {
+		var found bool
+		if _, rest, found = strings.Cut(rest, strings.Trim(line, " ,\n")); !found {
+			t.Fatalf("lost: %s", line)
+		}
+	}
+}
+
+func TestInventory(t *testing.T) {
+	text := read(t, "inventory.yaml")
+	inv, err := inventory.ParseStored(text)
+	must(t, err)
+	keepsLines(t, text, inv.YAML())
+}
+
+func TestBackupAndMark(t *testing.T) {
+	keys, err := backup.LoadIdentities(first + "backup.key")
+	must(t, err)
+	archive, err := backup.Open(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(read(t, "backup.base64"))), keys...)
+	must(t, err)
+	defer archive.Close()
+	must(t, backup.Entry{Recipients: archive.Recipients}.CheckKeys(keys))
+	file := func(name string) []byte {
+		r, err := archive.Open(name)
+		must(t, err)
+		data, err := io.ReadAll(r)
+		must(t, err)
+		return data
+	}
+	_, err = encryption.Parse(file(encryption.Path))
+	must(t, err)
+
+	database := filepath.Join(t.TempDir(), backup.Database)
+	must(t, os.WriteFile(database, file(backup.Database), 0o600))
+	restored, err := member.Verify(t.Context(), database)
+	if err != nil || restored.Hash != archive.Manifest.Hash || restored.Objects["nodes"] != 2 {
+		t.Errorf("restored %+v, %v; want %+v", restored, err, archive.Manifest)
+	}
+
+	inv, err := inventory.ParseStored(file(templates.InventoryPath))
+	must(t, err)
+	mark := string(read(t, "host"+facts.ClusterFile))
+	h, _ := inv.Host(preflight.HostName(mark))
+	if now := preflight.Mark(inv, h); !strings.HasPrefix(now, mark) { // marks are compared line by line
+		t.Errorf("the mark was\n%s\nand is now\n%s", mark, now)
+	}
+}
+
+// The sample has the index and the manifests.
+func TestBundle(t *testing.T) {
+	b, err := bundle.Open(first + "bundle")
+	must(t, err)
+	if b.Version() != "1.37.3+23ccc644544b" || len(b.Artifacts()) != 15 {
+		t.Errorf("%s has %d artifacts", b.Version(), len(b.Artifacts()))
+	}
+}
+
+func TestSavedPlan(t *testing.T) {
+	p, err := saved.Read(first + "saved.plan")
+	must(t, err)
+	again, err := json.MarshalIndent(p, "", "  ")
+	must(t, err)
+	keepsLines(t, read(t, "saved.plan"), again)
+}
+
+func TestJournal(t *testing.T) {
+	entries, err := agent.ReadJournal(&host.Host{Root: first + "host"})
+	must(t, err)
+	again, err := json.Marshal(entries)
+	must(t, err)
+	keepsLines(t, read(t, "host"+step.JournalPath), again)
+}
+
+func TestRecords(t *testing.T) {
+	runs, err := records.Read(&host.Host{Root: first + "host"}, "", 1<<20)
+	if err != nil || len(runs) != 2 {
+		t.Fatalf("%d runs, %v", len(runs), err)
+	}
+	for i, goal := range []string{"Sample", "Install"} {
+		if r := runs[i]; r.Goal != goal || r.Outcome != history.Succeeded || len(r.Tasks) == 0 {
+			t.Errorf("%+v, want %s", r, goal)
+		}
+	}
+}
