@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/muster-project/muster/backup"
 )
@@ -94,7 +95,8 @@ func (b bucket) Put(ctx context.Context, name string, r io.Reader, size int64) e
 	_, err := b.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
 		ContentType: "application/octet-stream", PartSize: max(partSize, uint64(size)/5000), NumThreads: 1,
 		// Object Lock needs a checksum. For it each part is read into memory, from where it can be sent again.
-		SendContentMd5: true,
+		// To Google the client sends one part of any size.
+		SendContentMd5: size <= partSize || !s3utils.IsGoogleEndpoint(*b.EndpointURL()),
 	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
