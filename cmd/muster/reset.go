@@ -125,6 +125,7 @@ func (s *session) saveBackups(ctx context.Context, have cluster.State, flags res
 	if err := errors.Join(noDir, err); err != nil {
 		return nil, untouched(err)
 	}
+	fmt.Fprintln(s.err, "saving the backups")
 	saved, err := s.SaveBackups(ctx, have, dir, keys)
 	if len(saved) > 0 {
 		fmt.Fprintf(s.err, "%s saved in %s\n", plural(len(saved), "backup"), dir)
