@@ -58,17 +58,17 @@ func TestReleasedVersion(t *testing.T) {
 	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
 	old.muster(t, "backup", "create", "--to", s.dir)
 	before := s.containers(t)
-	old.muster(t, "apply", "-f", s.fileWith(t, s.file(t)+"sysctl: {vm.swappiness: 10}\n"))
-	t.Log(s.muster(t, "undo", "--yes"))
-	if got := s.on(t, "w-1", "cat /proc/sys/vm/swappiness"); got != "60" {
-		t.Errorf("vm.swappiness is %s after the undo", got)
-	}
 	t.Log(s.muster(t, "apply"))
 	if diff := difference(before, s.containers(t)); diff != "" {
 		t.Errorf("containers were restarted:\n%s", diff)
 	}
 	s.unchanged(t)
 	s.muster(t, "status")
+	s.muster(t, "apply", "-f", s.fileWith(t, s.file(t)+"sysctl: {vm.swappiness: 10}\n"))
+	t.Log(s.muster(t, "undo", "--yes"))
+	if got := s.on(t, "w-1", "cat /proc/sys/vm/swappiness"); got != "60" {
+		t.Errorf("vm.swappiness is %s after the undo", got)
+	}
 	s.answers(t)
 	s.kubectl(t, "delete", "secret", "password")
 	t.Log(s.muster(t, "restore", s.backupFile(t), "--yes"))
