@@ -134,7 +134,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(s.remaining(hosts)) == 0 {
 		return plan.Plan{}, s.Unreachable(hosts...)
 	}
-	if err := cmp.Or(s.renamed(c.Inventory, c.Names()), s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), s.keepsKeys(c.Inventory), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
+	if err := cmp.Or(s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), s.keepsKeys(c.Inventory), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
 		return plan.Plan{}, err
 	}
 	before := s

@@ -27,8 +27,8 @@ func (s State) identified(inv inventory.Inventory, g Goal) error {
 	switch g.(type) {
 	case PutAside: // changes only machines without a mark
 		return nil
-	case Converge: // reports marks together with all other findings of preflight
-		return nil
+	case Converge: // another cluster is a finding of preflight, which is reported with all others
+		return s.renamed(inv, names(inv.Hosts))
 	}
 	return s.own(inv, names(inv.Hosts))
 }

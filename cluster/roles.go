@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -55,7 +56,7 @@ func (g Converge) loseRoles(c *Cluster, s State, hosts []string) ([]plan.Task, S
 	if err := c.keepsMembers(s, rest, losing, hosts); err != nil {
 		return nil, s, err
 	}
-	if err := s.revocable(); err != nil {
+	if err := cmp.Or(s.own(c.Inventory, rest.ControlPlanes()), s.revocable()); err != nil {
 		return nil, s, err
 	}
 	gone := c.leaving(s, losing, false)
