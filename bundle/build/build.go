@@ -197,12 +197,17 @@ func (b builder) obtain(ctx context.Context, j job) (bundle.Artifact, error) {
 		event.Stage, event.Elapsed, event.Size, event.BlobSize = s, time.Since(begin), a.Size(), a.BlobSize()
 		b.options.Progress(event)
 	}
-	unlock, err := b.cache.lock(ctx, r.name, func() { tell(Waiting, bundle.Artifact{}) })
-	if err != nil {
-		return bundle.Artifact{}, err
+	// The lock is shared by all versions of an artifact, and a complete entry needs none.
+	a, cached := b.cache.load(r.name, j.key)
+	if !cached {
+		unlock, err := b.cache.lock(ctx, r.name, func() { tell(Waiting, bundle.Artifact{}) })
+		if err != nil {
+			return bundle.Artifact{}, err
+		}
+		defer unlock()
+		a, cached = b.cache.load(r.name, j.key)
 	}
-	defer unlock()
-	if a, ok := b.cache.load(r.name, j.key); ok {
+	if cached {
 		tell(Cached, a)
 		return a, nil
 	}

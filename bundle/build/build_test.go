@@ -241,6 +241,23 @@ func TestBuildRefusesAForeignDirectory(t *testing.T) {
 	}
 }
 
+func TestCachedArtifactNeedsNoLock(t *testing.T) {
+	y := newYard(t)
+	y.mustBuild(t, []recipe{fileRecipe("a", "1")})
+	unlock, err := cache{y.options.Cache}.lock(t.Context(), "a", func() {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unlock()
+	y.options.Progress = func(e Event) {
+		if e.Stage == Waiting {
+			t.Error("waited for the build of another version")
+			unlock()
+		}
+	}
+	y.mustBuild(t, []recipe{fileRecipe("a", "1")})
+}
+
 func TestCacheIsBounded(t *testing.T) {
 	y := newYard(t)
 	for _, text := range []string{"1", "2", "3", "4", "5", "6", "7", "8", "1"} {
