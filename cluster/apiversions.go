@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 	"github.com/muster-project/muster/upgrade"
@@ -77,7 +78,7 @@ func (l *look) explainVersions() {
 		}
 	}
 	violates := make(map[upgrade.Component]bool)
-	for _, err := range parts(upgrade.Skew(running)) {
+	for _, err := range errtree.Flatten(upgrade.Skew(running)) {
 		var skew *upgrade.SkewError
 		if errors.As(err, &skew) {
 			violates[skew.Component] = true

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
@@ -123,7 +124,7 @@ func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
 	for _, host := range c.ControlPlanes() {
 		_, err := c.Pool.Link(ctx, host)
 		if err == nil {
-			if err := checkMark(ctx, c.Pool, c.Inventory, host); is[*ForeignError](err) { // a new backup displaces the oldest
+			if err := checkMark(ctx, c.Pool, c.Inventory, host); errtree.Has[*ForeignError](err) { // a new backup displaces the oldest
 				return Backup{}, err
 			}
 			return createBackup(ctx, c.Pool, host)

@@ -1,14 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster has muster's verbs as a library. Observe asks the hosts and the API
-// server, Plan turns that and a goal into a plan, and Run executes it; only Run changes
-// the cluster:
-//
-//	have, err := c.Observe(ctx)
-//	p, err := c.Plan(have, cluster.Converge{})
-//	report, err := c.Run(ctx, p, nil)
-//
-// TestPods tests whether the nodes work after that, and Status returns how the cluster is.
 package cluster
 
 import (
@@ -16,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -24,13 +16,13 @@ import (
 )
 
 // Cluster is a cluster that an inventory describes, with the connections to its
-// hosts. Nothing is connected before it is needed, and the caller closes the pool.
+// hosts. Nothing is connected before it is needed, and the caller calls Close.
 type Cluster struct {
 	Inventory inventory.Inventory
 	Artifacts phases.Artifacts // a *bundle.Bundle
 	Pool      *pool.Pool
 	// LeaveOut reports whether Observe goes on without a host that returned err. Nil
-	// is never: then nothing is uploaded to any host while one cannot be reached.
+	// is never: then nothing is uploaded to any host while one cannot be reached. Workflows set it.
 	LeaveOut func(h inventory.Host, err error) bool
 	// Source is the inventory file as its author has written it, or in normal form if it has a base file, for the backups.
 	// nil is the normal form.
@@ -43,6 +35,15 @@ type Cluster struct {
 	ManualBackups bool
 	// Command is what the operator has entered, without secrets, for the records of runs.
 	Command string
+	// File is the path of the inventory file.
+	File string
+	// Options are those of Open. Workflows use them.
+	Options Options
+
+	opened time.Time
+	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
+	retired           error
+	unlock, stopWatch func() // may be nil
 }
 
 // Names returns the names of all hosts of the inventory.
@@ -85,6 +86,11 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 	if p.Goal == nameOf[Reset]() && !c.ManualBackups {
 		c.saveBeforeReset(ctx)
 	}
+	return c.run(ctx, p, events)
+}
+
+// run is Run for connected hosts.
+func (c *Cluster) run(ctx context.Context, p plan.Plan, events func(plan.Event)) (plan.Report, error) {
 	defer c.Pool.Share(ctx, p)()
 	events, endWatch := watchEvents(ctx, c.nodeWarnings, events)
 	record := c.newRecord(p, events)

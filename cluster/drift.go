@@ -35,6 +35,9 @@ type Drift struct {
 // With an error all hosts that it has not compared are Unknown.
 func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	d := Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}}
+	if c.retired != nil {
+		return d, c.retired
+	}
 	c.Pool.Guest = true
 	c.LeaveOut = func(inventory.Host, error) bool { return true }
 	s, err := c.Observe(ctx)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/nearest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
@@ -24,13 +26,8 @@ var ErrNothingChanged = errors.New("no host was changed")
 // Unreachable reports whether an error means that a host could not be reached or
 // entered, or that the connection to it was lost.
 func Unreachable(err error) bool {
-	return is[*ssh.HostKeyChangedError](err) || is[*ssh.HostKeyUnknownError](err) || is[*ssh.AuthError](err) || is[*ssh.SudoError](err) ||
-		is[*ssh.ShellError](err) || is[*ssh.UnreachableError](err) || is[*ssh.LostError](err) || is[*pool.SilentError](err)
-}
-
-func is[T error](err error) bool {
-	var target T
-	return errors.As(err, &target)
+	return errtree.Has[*ssh.HostKeyChangedError](err) || errtree.Has[*ssh.HostKeyUnknownError](err) || errtree.Has[*ssh.AuthError](err) || errtree.Has[*ssh.SudoError](err) ||
+		errtree.Has[*ssh.ShellError](err) || errtree.Has[*ssh.UnreachableError](err) || errtree.Has[*ssh.LostError](err) || errtree.Has[*pool.SilentError](err)
 }
 
 // Absent is a Cluster.LeaveOut that goes on without hosts that cannot be reached. Plan
@@ -54,7 +51,7 @@ func (e *NoFactsError) Unwrap() error { return e.Err }
 
 // NotConnected reports whether muster-node could not be started on a host. A reset of the
 // whole cluster goes on without it. Of the others the cluster has to be known.
-func NotConnected(_ inventory.Host, err error) bool { return !is[*NoFactsError](err) }
+func NotConnected(_ inventory.Host, err error) bool { return !errtree.Has[*NoFactsError](err) }
 
 // LeftOutError names the hosts on which a plan changes nothing although it should, as
 // they could not be reached.
@@ -100,6 +97,9 @@ type NoHostError struct {
 }
 
 func (e *NoHostError) Error() string {
+	if inventoryfile.IsName(e.Host) {
+		return fmt.Sprintf("%s is not a host; an inventory file is named with -f %[1]s", e.Host)
+	}
 	if near := nearest.One(e.Host, e.Has); near != "" {
 		return fmt.Sprintf("%s is not in the inventory; did you mean %s?", e.Host, near)
 	}

@@ -126,7 +126,7 @@ func (c *Cluster) withVolumes(ctx context.Context, s State) State {
 		}
 	})
 	if err != nil {
-		c.log("warning: list the volumes: " + err.Error())
+		c.warn("list the volumes: " + err.Error())
 		s.volumes = nil
 	}
 	return s

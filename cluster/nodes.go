@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -57,7 +58,7 @@ func get(ctx context.Context, inv inventory.Inventory, control []string, r Runne
 		if agents, ok := r.(getter); ok {
 			if out, err := agents.Get(ctx, name, phases.Cluster{Inventory: inv}.AsAdmin(), path); err == nil {
 				return out, nil
-			} else if is[*protocol.TooLongError](err) {
+			} else if errtree.Has[*protocol.TooLongError](err) {
 				return nil, fmt.Errorf("%w: %w", kube.ErrTooLarge, err)
 			}
 		}

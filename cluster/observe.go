@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
@@ -75,6 +77,18 @@ type hostPool interface {
 // logs in to all of them before it uploads muster-node to the first one. From then on
 // a control plane that runs signs certificates.
 func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
+	s, err := c.observe(ctx, hosts...)
+	if err != nil {
+		return s, err
+	}
+	if err := c.chooseBackupKey(s, !c.Options.DryRun); err != nil {
+		c.warn(fmt.Sprintf("the cluster gets no backups: %v: set backup.recipients in the inventory", err))
+	}
+	return s, nil
+}
+
+// observe is Observe, and writes nothing on this computer.
+func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	var bundled EtcdVersions
 	var read sync.WaitGroup
 	if b := c.Pool.Bundle; b != nil {
@@ -88,7 +102,6 @@ func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
 	}
 	c.Pool.Signer = c.phases(s).ControlPlane().Name
 	s.Applied = c.applied(ctx, s)
-	c.defaultBackupKey(s)
 	switch { // here, so that no caller upgrades without the checks
 	case s.silent():
 	case s.Upgrades(c.Inventory):
@@ -183,7 +196,7 @@ func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hos
 // noFacts marks the errors of hosts that are connected and return no facts.
 func noFacts(err error) error {
 	var errs []error
-	for _, e := range parts(err) {
+	for _, e := range errtree.Flatten(err) {
 		var failed *pool.HostError
 		if errors.As(e, &failed) && !Unreachable(e) {
 			e = &pool.HostError{Host: failed.Host, Err: &NoFactsError{failed.Err}}
@@ -203,7 +216,7 @@ func (s *State) leaveOut(inv inventory.Inventory, may func(inventory.Host, error
 		return err
 	}
 	var others []error
-	for _, e := range parts(err) {
+	for _, e := range errtree.Flatten(err) {
 		var failed *pool.HostError
 		if errors.As(e, &failed) {
 			if h, ok := inv.Host(failed.Host); ok && may(h, failed.Err) {
@@ -214,19 +227,6 @@ func (s *State) leaveOut(inv inventory.Inventory, may func(inventory.Host, error
 		others = append(others, e)
 	}
 	return errors.Join(others...)
-}
-
-// parts takes joined errors apart.
-func parts(err error) []error {
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return []error{err}
-	}
-	var all []error
-	for _, e := range joined.Unwrap() {
-		all = append(all, parts(e)...)
-	}
-	return all
 }
 
 func (s State) isLeftOut(host string) bool { return s.LeftOut[host] != nil }

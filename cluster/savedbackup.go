@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/pool"
 )
 
@@ -33,7 +34,7 @@ func (c *Cluster) SaveBackup(ctx context.Context, b Backup, dir string, keys []a
 		return SavedBackup{}, fmt.Errorf("%s lists a backup with the invalid name %q: use another backup", b.On, b.Backup.Name)
 	}
 	saved := SavedBackup{Backup: b, Path: filepath.Join(dir, b.Backup.Name)}
-	if err := c.downloadTo(ctx, b, saved.Path); is[*pool.HostError](err) {
+	if err := c.downloadTo(ctx, b, saved.Path); errtree.Has[*pool.HostError](err) {
 		return SavedBackup{}, err
 	} else if err != nil {
 		return SavedBackup{}, fmt.Errorf("download %s: %w", b.Backup.Name, err)

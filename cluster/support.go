@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster/support"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
@@ -87,7 +88,7 @@ func worthReading(inv inventory.Inventory, status Status) []string {
 func (c *Cluster) supportFacts(ctx context.Context, a *support.Archive) {
 	all, err := c.Pool.Facts(ctx, c.Names())
 	addValue(a, "facts.json", "facts of all hosts: hardware, system, network, leftovers", all, nil)
-	for _, e := range parts(err) {
+	for _, e := range errtree.Flatten(err) {
 		if e != nil {
 			a.Lacks("facts of " + e.Error())
 		}

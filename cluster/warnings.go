@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -154,7 +155,7 @@ func watchEvents(ctx context.Context, read func(context.Context) nodeEvents, eve
 		stop()
 		ended.Wait()
 		all := sync.OnceValue(func() nodeEvents { return read(ctx) })
-		for _, part := range parts(err) {
+		for _, part := range errtree.Flatten(err) {
 			if e := (*plan.Error)(nil); errors.As(part, &e) {
 				if nodes, ok := dependsOn(failed[[2]string{e.Host, e.Step}]); ok {
 					e.Evidence = append(e.Evidence, all().of(nodes...)...)

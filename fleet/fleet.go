@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package fleet has lists of clusters. It reads their inventory files, selects some by their labels, and
-// changes them in waves. What is done to one cluster is up to the caller.
+// changes them in waves: [List] finds the clusters of a [Fleet], [Ask] queries them, [Fleet.Propose] returns what would
+// change, and [Fleet.Apply] does that. [Rollout] has the waves for other work.
 package fleet
 
 import (
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/nearest"
 	"github.com/muster-project/muster/inventory"
 )
@@ -41,7 +43,7 @@ type List struct {
 	Skip []string
 	// Selector selects clusters by their labels; nil is all.
 	Selector labels.Selector
-	// Read reads an inventory file, and returns its text, too.
+	// Read reads an inventory file, and returns its text, too. If it is nil, files are read as by cluster.Open.
 	Read func(path string) (inventory.Inventory, []byte, error)
 }
 
@@ -72,6 +74,9 @@ func (l List) Clusters() ([]Cluster, error) {
 }
 
 func (l List) read(path string) Cluster {
+	if l.Read == nil {
+		l.Read = inventoryfile.ReadInstalled
+	}
 	inv, source, err := l.Read(path)
 	if err != nil {
 		return damaged(path, err)

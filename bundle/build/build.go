@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Build builds the artifacts that o selects and returns the bundle that contains
@@ -212,7 +213,7 @@ func (b builder) obtain(ctx context.Context, j job) (bundle.Artifact, error) {
 		return a, nil
 	}
 	tell(Making, bundle.Artifact{})
-	stop := every(stillEvery, func() { tell(Making, bundle.Artifact{}) })
+	stop := poll.Every(stillEvery, func() { tell(Making, bundle.Artifact{}) })
 	a, err := b.make(ctx, j)
 	stop()
 	if err != nil && ctx.Err() != nil {
@@ -223,25 +224,6 @@ func (b builder) obtain(ctx context.Context, j job) (bundle.Artifact, error) {
 	}
 	tell(Made, a)
 	return a, nil
-}
-
-// every calls do at each interval. stop ends that, and waits for a running call.
-func every(interval time.Duration, do func()) (stop func()) {
-	end, ended := make(chan struct{}), make(chan struct{})
-	tick := time.NewTicker(interval)
-	go func() {
-		defer close(ended)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				do()
-			case <-end:
-				return
-			}
-		}
-	}()
-	return func() { close(end); <-ended }
 }
 
 // make runs a recipe and stores its artifact in the cache.

@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 // terminalPath is the operator's terminal, whatever the standard streams are.
@@ -75,4 +78,36 @@ func ask(ctx context.Context, question string, read func(*os.File) ([]byte, erro
 	case <-ctx.Done(): // the read ends with the program
 		return nil, errors.Join(context.Cause(ctx), term.Restore(int(tty.Fd()), before))
 	}
+}
+
+// asking reports whether a question is on the terminal.
+func asking() bool { return len(prompting) > 0 }
+
+// typed has the person type an answer to a question, and returns an error for any other one.
+func (s streams) typed(ctx context.Context, question, want string) error {
+	fmt.Fprint(s.err, prose.Fold(strings.TrimSpace(question), columnsOf(s.err))+" ")
+	answer := make(chan string, 1)
+	go func() { // left behind when Ctrl-C comes first: a read cannot be taken back
+		line, err := bufio.NewReader(s.in).ReadString('\n')
+		if err != nil { // no answer has ended the line of the question
+			fmt.Fprintln(s.err)
+		}
+		answer <- strings.TrimSpace(line)
+	}()
+	select {
+	case <-ctx.Done():
+		fmt.Fprintln(s.err)
+		return cluster.ErrNothingChanged
+	case line := <-answer:
+		if line != want {
+			return errors.New("not confirmed; nothing was changed (--yes goes without asking)")
+		}
+	}
+	return nil
+}
+
+// attended reports whether a person reads questions and can answer them.
+func (s streams) attended() bool {
+	in, ok := s.in.(*os.File)
+	return ok && isTerminal(in) && isTerminal(s.raw().err)
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,20 +14,24 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 )
 
-func newBenchCommand(s streams) *cobra.Command {
+func newBenchCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "bench", Short: "Measure the network between two nodes"}
-	cmd.AddCommand(newBenchNetworkCommand(s))
+	cmd.AddCommand(newBenchNetworkCommand())
 	return cmd
 }
 
-func newBenchNetworkCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
-	var each time.Duration
-	var underlay bool
+type benchNetworkOptions struct {
+	clusterFlags
+	each     time.Duration
+	underlay bool
+}
+
+func newBenchNetworkCommand() *cobra.Command {
+	var o benchNetworkOptions
 	cmd := &cobra.Command{
 		Use:   "network [FROM TO]",
 		Short: "Measure throughput, latency and requests per second",
@@ -37,40 +42,38 @@ func newBenchNetworkCommand(s streams) *cobra.Command {
 			"Meanwhile the network and the CPUs of both nodes are fully used, so that other pods there are slower: for 36 seconds, which is 18 times --time. " +
 			"TCP ports 7 and 9 of the host TO are open. Test pods and test Services exist, as for `muster test connectivity`, and are deleted at the end, and after Ctrl-C.",
 		Args: cobra.MaximumNArgs(2),
-		RunE: func(cmd *cobra.Command, nodes []string) error {
-			switch {
-			case len(nodes) == 1:
-				return errors.New("the network is measured between two nodes: name both, or none")
-			case each < 100*time.Millisecond || each > connectivity.LongestMeasurement:
-				return fmt.Errorf("--time is from 100ms to %s", connectivity.LongestMeasurement)
-			}
-			c, err := flags.openGuest(s, nodes...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			b, err := c.Bench(cmd.Context(), nodes, each, underlay)
-			stop()
-			if err != nil {
-				return errors.Join(err, c.settle(cmd.Context(), nil))
-			}
-			if err := printAs(s.out, output, b, printBench); err != nil {
-				return err
-			}
-			for _, p := range b.Paths {
-				if p.Problem != "" {
-					return errors.New("not every path could be measured; `muster test connectivity` has more about connections that fail")
-				}
-			}
-			return nil
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
-	addUnderlay(cmd, &underlay)
-	cmd.Flags().DurationVar(&each, "time", 2*time.Second, "how long each value of each path is measured")
+	o.add(cmd)
+	addOutput(cmd, &o.output)
+	addUnderlay(cmd, &o.underlay)
+	cmd.Flags().DurationVar(&o.each, "time", 2*time.Second, "how long each value of each path is measured")
 	return cmd
+}
+
+func (o *benchNetworkOptions) run(ctx context.Context, c *session, nodes []string) error {
+	switch {
+	case len(nodes) == 1:
+		return errors.New("the network is measured between two nodes: name both, or none")
+	case o.each < 100*time.Millisecond || o.each > connectivity.LongestMeasurement:
+		return fmt.Errorf("--time is from 100ms to %s", connectivity.LongestMeasurement)
+	}
+	if _, err := c.hosts(nodes); err != nil {
+		return err
+	}
+	b, err := c.Bench(ctx, nodes, o.each, o.underlay)
+	if err != nil {
+		return errors.Join(err, c.Settle(ctx))
+	}
+	if err := printAs(c.out, o.output, b, printBench); err != nil {
+		return err
+	}
+	for _, p := range b.Paths {
+		if p.Problem != "" {
+			return errors.New("not every path could be measured; `muster test connectivity` has more about connections that fail")
+		}
+	}
+	return nil
 }
 
 // printBench prints a row for each path, what is between its ends, and why values are missing.
@@ -81,11 +84,11 @@ func printBench(out io.Writer, b cluster.Bench) error {
 	if b.CNI == inventory.Flannel {
 		network += " with " + b.Backend
 	}
-	below := wrap("", fmt.Sprintf("From %s to %s, each value for %gs. Pod network: %s; service proxy: %s.", b.From, b.To, b.Seconds, network, b.Proxy))
+	below := prose.Wrap("", fmt.Sprintf("From %s to %s, each value for %gs. Pod network: %s; service proxy: %s.", b.From, b.To, b.Seconds, network, b.Proxy))
 	for _, p := range b.Paths {
 		if p.Problem != "" {
 			t.AppendRow(table.Row{p.Path, "-", "-", "-", "-", "-"})
-			below += wrap("", p.Path+": "+p.Problem)
+			below += prose.Wrap("", p.Path+": "+p.Problem)
 			continue
 		}
 		t.AppendRow(table.Row{p.Path, p.MTU, rateText(p.BitsPerSecond), latencyText(p.Latency), latencyText(p.Latency99), fmt.Sprintf("%.0f/s", p.RequestsPerSecond)})

@@ -3,7 +3,7 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +14,13 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/kubernetes"
 )
 
 // newBundleCommand is `muster bundle`: everything that gets installed, in one
 // directory.
-func newBundleCommand(io streams) *cobra.Command {
+func newBundleCommand() *cobra.Command {
 	var choice bundleChoice
 	cmd := &cobra.Command{
 		Use:   "bundle",
@@ -32,65 +33,72 @@ func newBundleCommand(io streams) *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&choice.kubernetes, "kubernetes", "",
 		"`version` of Kubernetes (default that of the inventory file, or without one "+kubernetes.Newest().Version+")")
-	cmd.AddCommand(newBundleBuildCommand(io, &choice), newBundleVersionsCommand(io), newBundleListCommand(io, &choice),
-		newBundleVerifyCommand(io, &choice), newBundleExtractCommand(io, &choice), newBundlePackCommand(io, &choice), newBundleSBOMCommand(io, &choice))
+	cmd.AddCommand(newBundleBuildCommand(&choice), newBundleVersionsCommand(), newBundleListCommand(&choice),
+		newBundleVerifyCommand(&choice), newBundleExtractCommand(&choice), newBundlePackCommand(&choice), newBundleSBOMCommand(&choice))
 	return cmd
 }
 
-func newBundleBuildCommand(io streams, choice *bundleChoice) *cobra.Command {
-	var o build.Options
-	var check []string
+type bundleBuildOptions struct {
+	settings build.Options
+	check    []string
+	choice   *bundleChoice
+}
+
+func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
+	o := bundleBuildOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "build",
 		Short: "Make a bundle, or update one",
 		Long: "Builds each artifact from its sources, or takes it from the cache if nothing it is\n" +
 			"made from has changed. What is in the bundle already and not asked for stays in it.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Progress = func(e build.Event) { fmt.Fprintln(io.err, eventLine(e)) }
-			var err error
-			if o.Kubernetes, err = choice.version(); err != nil {
-				return fmt.Errorf("build bundle: %w", err)
-			}
-			if !cmd.Flags().Changed("addons") {
-				o.Addons = choice.addons()
-			}
-			if len(check) > 0 {
-				return checkReproducible(cmd, io, o, check)
-			}
-			begin := time.Now()
-			b, err := build.Build(cmd.Context(), o)
-			if err != nil {
-				return fmt.Errorf("build bundle: %w", err)
-			}
-			fmt.Fprintf(io.out, "bundle %s in %s: %d artifacts, %s stored, %s unpacked, built in %s\n", b.Version(), b.Dir(),
-				len(b.Artifacts()), bytesText(total(b, bundle.Artifact.BlobSize)), bytesText(total(b, bundle.Artifact.Size)),
-				time.Since(begin).Round(100*time.Millisecond))
-			return nil
-		},
+		RunE: runE(o.run),
 	}
-	flags := cmd.Flags()
-	flags.StringVar(&o.Out, "out", "", "directory to write it to; $MUSTER_BUNDLE names another default")
-	flags.StringVar(&o.Cache, "cache", "", "directory of finished artifacts (default muster/bundle in the user's cache directory)")
-	flags.StringVar(&o.Source, "source", "", "muster's source tree (default the one around the working directory)")
-	flags.StringVar(&o.From, "from", "", "directory or http(s) URL of release files to take instead of building (docs/bundle.md)")
-	flags.StringSliceVar(&o.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, client (crictl, helm, k9s), peer")
-	flags.StringSliceVar(&o.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
-	flags.StringSliceVar(&o.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
-	flags.StringSliceVar(&o.Only, "only", nil, "artifacts to build, instead of groups")
-	flags.StringVar(&o.Checksums, "checksums", "", "file with the SHA256 of each release file, as sha256sum prints them; needed with http")
-	flags.StringSliceVar(&check, "check-reproducible", nil, "build these artifacts twice, from nothing and in other places, and compare their digests")
+	f := cmd.Flags()
+	f.StringVar(&o.settings.Out, "out", "", "directory to write it to; $MUSTER_BUNDLE names another default")
+	f.StringVar(&o.settings.Cache, "cache", "", "directory of finished artifacts (default muster/bundle in the user's cache directory)")
+	f.StringVar(&o.settings.Source, "source", "", "muster's source tree (default the one around the working directory)")
+	f.StringVar(&o.settings.From, "from", "", "directory or http(s) URL of release files to take instead of building (docs/bundle.md)")
+	f.StringSliceVar(&o.settings.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, client (crictl, helm, k9s), peer")
+	f.StringSliceVar(&o.settings.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
+	f.StringSliceVar(&o.settings.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
+	f.StringSliceVar(&o.settings.Only, "only", nil, "artifacts to build, instead of groups")
+	f.StringVar(&o.settings.Checksums, "checksums", "", "file with the SHA256 of each release file, as sha256sum prints them; needed with http")
+	f.StringSliceVar(&o.check, "check-reproducible", nil, "build these artifacts twice, from nothing and in other places, and compare their digests")
 	return cmd
 }
 
-func checkReproducible(cmd *cobra.Command, io streams, o build.Options, names []string) error {
-	results, err := build.CheckReproducible(cmd.Context(), o, names)
+func (o *bundleBuildOptions) run(ctx context.Context, s streams, _ []string) error {
+	o.settings.Progress = func(e build.Event) { fmt.Fprintln(s.err, eventLine(e)) }
+	var err error
+	if o.settings.Kubernetes, err = o.choice.version(); err != nil {
+		return fmt.Errorf("build bundle: %w", err)
+	}
+	if o.settings.Addons == nil {
+		o.settings.Addons = o.choice.addons()
+	}
+	if len(o.check) > 0 {
+		return checkReproducible(ctx, s, o.settings, o.check)
+	}
+	begin := time.Now()
+	b, err := build.Build(ctx, o.settings)
+	if err != nil {
+		return fmt.Errorf("build bundle: %w", err)
+	}
+	fmt.Fprintf(s.out, "bundle %s in %s: %d artifacts, %s stored, %s unpacked, built in %s\n", b.Version(), b.Dir(),
+		len(b.Artifacts()), prose.Bytes(total(b, bundle.Artifact.BlobSize)), prose.Bytes(total(b, bundle.Artifact.Size)),
+		time.Since(begin).Round(100*time.Millisecond))
+	return nil
+}
+
+func checkReproducible(ctx context.Context, s streams, settings build.Options, names []string) error {
+	results, err := build.CheckReproducible(ctx, settings, names)
 	if err != nil {
 		return fmt.Errorf("check that builds repeat: %w", err)
 	}
 	var errs []error
 	for _, r := range results {
-		fmt.Fprintf(io.out, "%s/%s: %s\n", r.Artifact, r.File, r.First)
+		fmt.Fprintf(s.out, "%s/%s: %s\n", r.Artifact, r.File, r.First)
 		if r.First != r.Second {
 			errs = append(errs, fmt.Errorf("%s/%s: sha256 %s once, %s again: its build depends on time or place", r.Artifact, r.File, r.First, r.Second))
 		}
@@ -98,62 +106,70 @@ func checkReproducible(cmd *cobra.Command, io streams, o build.Options, names []
 	return errors.Join(errs...)
 }
 
-func newBundleListCommand(io streams, choice *bundleChoice) *cobra.Command {
-	var output string
+type bundleListOptions struct {
+	output format
+	choice *bundleChoice
+}
+
+func newBundleListCommand(choice *bundleChoice) *cobra.Command {
+	o := bundleListOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the artifacts of a bundle",
 		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			b, err := choice.open()
-			if err != nil {
-				return err
-			}
-			if output == "json" {
-				return listJSON(io.out, b)
-			}
-			return listTable(io.out, b)
-		},
+		RunE:  runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
-	addOutput(cmd, &output)
+	addOutput(cmd, &o.output)
 	return cmd
 }
 
-func newBundleVerifyCommand(io streams, choice *bundleChoice) *cobra.Command {
+func (o *bundleListOptions) run(_ context.Context, s streams, _ []string) error {
+	b, err := o.choice.open()
+	if err != nil {
+		return err
+	}
+	if o.output.structured() {
+		return encode(s.out, o.output, newBundleJSON(b))
+	}
+	return listTable(s.out, b)
+}
+
+type bundleVerifyOptions struct{ choice *bundleChoice }
+
+func newBundleVerifyCommand(choice *bundleChoice) *cobra.Command {
+	o := bundleVerifyOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Read a whole bundle and name all that is damaged or missing",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			b, err := choice.open()
-			if err != nil {
-				return err
-			}
-			faults := b.Verify(cmd.Context())
-			for _, f := range faults {
-				fmt.Fprintln(io.out, f)
-			}
-			if len(faults) > 0 {
-				return fmt.Errorf("verify bundle %s: %d faults; %s", b.Dir(), len(faults), repairHint(b))
-			}
-			fmt.Fprintf(io.out, "bundle %s in %s: %d artifacts are whole\n", b.Version(), b.Dir(), len(b.Artifacts()))
-			return nil
-		},
+		RunE:  runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
 	return cmd
 }
 
-func addBundle(cmd *cobra.Command, dir *string) {
-	cmd.Flags().StringVar(dir, "bundle", "", "bundle: a directory, or a file; $MUSTER_BUNDLE names another default")
+func (o *bundleVerifyOptions) run(ctx context.Context, s streams, _ []string) error {
+	b, err := o.choice.open()
+	if err != nil {
+		return err
+	}
+	faults := b.Verify(ctx)
+	for _, f := range faults {
+		fmt.Fprintln(s.out, f)
+	}
+	if len(faults) > 0 {
+		return fmt.Errorf("verify bundle %s: %d faults; %s", b.Dir(), len(faults), repairHint(b))
+	}
+	fmt.Fprintf(s.out, "bundle %s in %s: %d artifacts are whole\n", b.Version(), b.Dir(), len(b.Artifacts()))
+	return nil
 }
 
 func listTable(out io.Writer, b *bundle.Bundle) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tVERSION\tKIND\tGROUP\tUNPACKED\tSTORED\tLICENCE\tFROM")
 	for _, a := range b.Artifacts() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.Name, a.Version, a.Kind, a.Group, bytesText(a.Size()), bytesText(a.BlobSize()), a.License, a.Module)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.Name, a.Version, a.Kind, a.Group, prose.Bytes(a.Size()), prose.Bytes(a.BlobSize()), a.License, a.Module)
 	}
 	return w.Flush()
 }
@@ -189,7 +205,7 @@ type fileJSON struct {
 	BlobSize int64  `json:"blobSize"`
 }
 
-func listJSON(out io.Writer, b *bundle.Bundle) error {
+func newBundleJSON(b *bundle.Bundle) bundleJSON {
 	doc := bundleJSON{Schema: "muster/bundle/v1", Directory: b.Dir(), Version: b.Version(), Kubernetes: b.Kubernetes(), Artifacts: []artifactJSON{}}
 	for _, a := range b.Artifacts() {
 		aj := artifactJSON{
@@ -201,9 +217,7 @@ func listJSON(out io.Writer, b *bundle.Bundle) error {
 		}
 		doc.Artifacts = append(doc.Artifacts, aj)
 	}
-	enc := json.NewEncoder(out)
-	enc.SetIndent("", "  ")
-	return enc.Encode(doc)
+	return doc
 }
 
 // eventLine is one line of progress.
@@ -217,9 +231,9 @@ func eventLine(e build.Event) string {
 	case build.Making:
 		return fmt.Sprintf("%s: building (%s)", what, seconds)
 	case build.Made:
-		return fmt.Sprintf("%s: built in %s, %s stored, %s unpacked", what, seconds, bytesText(e.BlobSize), bytesText(e.Size))
+		return fmt.Sprintf("%s: built in %s, %s stored, %s unpacked", what, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
 	case build.Cached:
-		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, bytesText(e.BlobSize), bytesText(e.Size))
+		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
 	case build.Waiting:
 		if e.Reason == "" {
 			return what + ": waiting, another process builds it"
@@ -236,16 +250,4 @@ func total(b *bundle.Bundle, size func(bundle.Artifact) int64) int64 {
 		n += size(a)
 	}
 	return n
-}
-
-// bytesText is a size for people: 832 B, 33.9 MB.
-func bytesText(n int64) string {
-	switch {
-	case n < 1000:
-		return fmt.Sprintf("%d B", n)
-	case n < 1000*1000:
-		return fmt.Sprintf("%.1f kB", float64(n)/1e3)
-	default:
-		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
-	}
 }

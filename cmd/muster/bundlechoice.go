@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -30,7 +33,7 @@ func (c bundleChoice) version() (string, error) {
 	if c.kubernetes != "" {
 		return c.kubernetes, nil
 	}
-	inv, err := readInventory(usualInventory())
+	inv, err := inventoryfile.Read(inventoryfile.Default())
 	if errors.Is(err, fs.ErrNotExist) {
 		return kubernetes.Newest().Version, nil
 	}
@@ -44,7 +47,7 @@ func (c bundleChoice) version() (string, error) {
 // there are none: version reports that if it matters.
 func (c bundleChoice) addons() []string {
 	var names []string
-	if inv, err := readInventory(usualInventory()); err == nil {
+	if inv, err := inventoryfile.Read(inventoryfile.Default()); err == nil {
 		for _, a := range inv.Addons {
 			names = append(names, a.Name)
 		}
@@ -59,35 +62,13 @@ func (c bundleChoice) open() (*bundle.Bundle, error) {
 		if err != nil {
 			return nil, err
 		}
-		return openBundle("", version)
+		return bundles.Open("", version)
 	}
-	b, err := openBundle(c.dir, c.kubernetes)
+	b, err := bundles.Open(c.dir, c.kubernetes)
 	if err == nil && c.kubernetes != "" && b.Kubernetes() != c.kubernetes {
 		return nil, fmt.Errorf("bundle %s has Kubernetes %s, not %s: omit --kubernetes, or name another bundle with --bundle", b.Dir(), b.Kubernetes(), c.kubernetes)
 	}
 	return b, err
-}
-
-// openBundle opens the bundle at a path or, if that is empty, the one of a version of
-// Kubernetes in the default place.
-func openBundle(path, version string) (*bundle.Bundle, error) {
-	if path != "" {
-		return bundle.Open(path)
-	}
-	return openDefault(version)
-}
-
-// noBundleError says how to get a bundle of the version, or of the nearest one.
-type noBundleError struct{ dir, version string }
-
-func (e *noBundleError) Error() string {
-	near := kubernetes.Nearest(e.version).Version
-	where := fmt.Sprintf("there is no bundle for Kubernetes %s, which has everything that muster installs: neither the file %s beside muster or in this directory, nor %s",
-		e.version, bundle.PackedName(e.version, "amd64"), e.dir)
-	if near == e.version {
-		return fmt.Sprintf("%s; take the file from the release that muster is from, or run `muster bundle build --kubernetes %s`", where, e.version)
-	}
-	return fmt.Sprintf("%s; muster does not build this version: use %s (`muster bundle build --kubernetes %[2]s`), or official release files (docs/bundle.md)", where, near)
 }
 
 // versionView is a version of Kubernetes in `muster bundle versions -o json`.
@@ -98,28 +79,32 @@ type versionView struct {
 	Bundle     string `json:"bundle,omitempty"` // version of the bundle; empty: there is none
 }
 
-func newBundleVersionsCommand(s streams) *cobra.Command {
-	var output string
+type bundleVersionsOptions struct{ output format }
+
+func newBundleVersionsCommand() *cobra.Command {
+	var o bundleVersionsOptions
 	cmd := &cobra.Command{
 		Use:   "versions",
 		Short: "List versions of Kubernetes and their bundles",
 		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			views, err := versionViews()
-			if err != nil {
-				return err
-			}
-			if output == "json" {
-				return printJSON(s.out, struct {
-					Schema   string        `json:"schema"`
-					Versions []versionView `json:"versions"`
-				}{"muster/bundle-versions/v1", views})
-			}
-			return printVersions(s.out, views)
-		},
+		RunE:  runE(o.run),
 	}
-	addOutput(cmd, &output)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *bundleVersionsOptions) run(_ context.Context, s streams, _ []string) error {
+	views, err := versionViews()
+	if err != nil {
+		return err
+	}
+	if o.output.structured() {
+		return encode(s.out, o.output, struct {
+			Schema   string        `json:"schema"`
+			Versions []versionView `json:"versions"`
+		}{"muster/bundle-versions/v1", views})
+	}
+	return printVersions(s.out, views)
 }
 
 // versionViews returns the versions that muster builds, and then others that have a bundle

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +15,13 @@ import (
 
 	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/templates"
 )
 
-func newCertsCommand(s streams) *cobra.Command {
+func newCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "certs", Short: "Show the certificates of hosts, and replace the CAs"}
-	cmd.AddCommand(newCertsStatusCommand(s), newRotateCACommand(s))
+	cmd.AddCommand(newCertsStatusCommand(), newRotateCACommand())
 	return cmd
 }
 
@@ -33,50 +35,50 @@ type certsReport struct {
 	Rotation *cluster.RotationStatus `json:"rotation,omitempty"`
 }
 
-func newCertsStatusCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type certsStatusOptions struct{ clusterFlags }
+
+func newCertsStatusCommand() *cobra.Command {
+	var o certsStatusOptions
 	cmd := &cobra.Command{
 		Use: "status [HOST...]", Short: "Show all certificates, and whether they are renewed",
 		Long: "Show each certificate of each host: the CA that signed it, its names, and how long it is still valid.\n" +
 			"Hosts renew their certificates themselves. A ! marks those that should have been renewed by now, and CAs\n" +
 			"that have to be replaced within a year. The exit code is 0 if there are none and 1 if there are some.\n\n" +
 			"While the CAs are replaced, the last lines show how far that is.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.openFor(s, cluster.Converge{Hosts: hosts}, hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			all := c.Certificates(cmd.Context(), c.orAll(hosts))
-			stop()
-			var rotation *cluster.RotationStatus
-			if len(hosts) == 0 {
-				rotation = cluster.RotationOf(all)
-			}
-			now := time.Now()
-			if output == "json" {
-				err = printJSON(s.out, certsReport{"muster/certificates/v1", c.Inventory.Cluster, all, rotation})
-			} else {
-				err = errors.Join(printCertificates(s.out, all, now), printRotation(s.out, rotation))
-			}
-			if err != nil {
-				return err
-			}
-			return notRenewed(all, now)
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *certsStatusOptions) run(ctx context.Context, c *session, args []string) error {
+	hosts, err := c.hosts(args)
+	if err != nil {
+		return err
+	}
+	all := c.Certificates(ctx, hosts)
+	var rotation *cluster.RotationStatus
+	if len(args) == 0 {
+		rotation = cluster.RotationOf(all)
+	}
+	now := time.Now()
+	if o.output.structured() {
+		err = encode(c.out, o.output, certsReport{"muster/certificates/v1", c.Inventory.Cluster, all, rotation})
+	} else {
+		err = errors.Join(printCertificates(c.out, all, now), printRotation(c.out, rotation))
+	}
+	if err != nil {
+		return err
+	}
+	return notRenewed(all, now)
 }
 
 func printRotation(out io.Writer, r *cluster.RotationStatus) error {
 	if r == nil {
 		return nil
 	}
-	_, err := io.WriteString(out, "\n"+wrap("", r.String()))
+	_, err := io.WriteString(out, "\n"+prose.Wrap("", r.String()))
 	return err
 }
 
@@ -124,7 +126,7 @@ func printCertificates(out io.Writer, all []cluster.HostCertificates, now time.T
 	for i, row := range rows {
 		line := fmt.Sprintf("%-*s   %-*s   %-*s   %s\n", widths[0], row[0], widths[1], row[1], widths[2], row[2], row[3])
 		if names[i] != "" {
-			line += wrap(strings.Repeat(" ", widths[0]+5), names[i])
+			line += prose.Wrap(strings.Repeat(" ", widths[0]+5), names[i])
 		}
 		if _, err := io.WriteString(out, line); err != nil {
 			return err
@@ -138,14 +140,14 @@ func printCertificates(out io.Writer, all []cluster.HostCertificates, now time.T
 func certificateProblems(h cluster.HostCertificates) string {
 	text := ""
 	if h.Problem != "" {
-		text = "\n" + wrap("", h.Host+": "+h.Problem)
+		text = "\n" + prose.Wrap("", h.Host+": "+h.Problem)
 	}
 	if h.Last == nil || len(h.Last.Errors) == 0 {
 		return text
 	}
-	text += "\n" + wrap("", fmt.Sprintf("%s: errors of the last renewal, at %s UTC:", h.Host, h.Last.Time.UTC().Format(time.DateTime)))
+	text += "\n" + prose.Wrap("", fmt.Sprintf("%s: errors of the last renewal, at %s UTC:", h.Host, h.Last.Time.UTC().Format(time.DateTime)))
 	for _, line := range h.Last.Errors {
-		text += wrap("    ", line)
+		text += prose.Wrap("    ", line)
 	}
 	return text
 }
@@ -165,9 +167,9 @@ func leftText(left time.Duration) string {
 	case left <= 0:
 		return "EXPIRED"
 	case left < 2*time.Hour:
-		return plural(int(left.Minutes()), "minute")
+		return prose.Plural(int(left.Minutes()), "minute")
 	case left < 48*time.Hour:
-		return plural(int(left.Hours()), "hour")
+		return prose.Plural(int(left.Hours()), "hour")
 	}
-	return plural(int(left.Hours()/24), "day")
+	return prose.Plural(int(left.Hours()/24), "day")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -20,7 +21,7 @@ const (
 )
 
 // describeChanges returns the steps of a check that would change something, with their differences, and with unknown
-// also those whose state could not be read. Lines other than those of files are folded; see foldWords.
+// also those whose state could not be read. Lines other than those of files are folded; see prose.Fold.
 func describeChanges(r plan.Report, unknown bool, columns int) string {
 	d := description{shown: make(map[string]plan.ID), columns: columns}
 	for _, equal := range equalTasks(r.Tasks, unknown) {
@@ -65,7 +66,7 @@ func anyHost(t plan.TaskReport, text string) string {
 type description struct {
 	strings.Builder
 	shown   map[string]plan.ID // the first task with a difference, by its signature
-	columns int                // see foldWords
+	columns int                // see prose.Fold
 }
 
 // tasks adds tasks with equal steps as one.
@@ -79,12 +80,12 @@ func (d *description) tasks(equal []plan.TaskReport) {
 	if len(about) < len(equal) { // several hosts do it for the same one
 		title += ", on " + cluster.ShortList(hostsOf(equal, func(t plan.Task) string { return t.Host }))
 	}
-	fmt.Fprintln(d, foldWords(title, d.columns))
+	fmt.Fprintln(d, prose.Fold(title, d.columns))
 	for i, e := range first.Pending {
 		if e.State == step.Unknown {
 			e.Text += " (not checked)"
 		}
-		fmt.Fprintln(d, foldWords("  + "+e.Text, d.columns))
+		fmt.Fprintln(d, prose.Fold("  + "+e.Text, d.columns))
 		d.differences(equal, i)
 	}
 }
@@ -126,7 +127,7 @@ func (d *description) differences(equal []plan.TaskReport, i int) {
 		d.lines(tasks[0].Pending[i].Difference)
 	}
 	if more := len(order) - mostDifferences; more > 0 {
-		fmt.Fprintf(d, "    and %s, which `muster plan HOST` shows\n", plural(more, "other difference"))
+		fmt.Fprintf(d, "    and %s, which `muster plan HOST` shows\n", prose.Plural(more, "other difference"))
 	}
 }
 
@@ -145,6 +146,6 @@ func (d *description) lines(difference string) {
 		fmt.Fprintln(d, strings.TrimRight("      "+line, " "))
 	}
 	if more := len(lines) - mostDifferingLines; more > 0 {
-		fmt.Fprintf(d, "      (%s; -o json has up to 16 KiB)\n", plural(more, "more line"))
+		fmt.Fprintf(d, "      (%s; -o json has up to 16 KiB)\n", prose.Plural(more, "more line"))
 	}
 }

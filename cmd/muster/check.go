@@ -3,9 +3,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,18 +11,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
 
-func newCheckCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
-	var list, fix bool
+type checkOptions struct {
+	clusterFlags
+	list, fix bool
+}
+
+func newCheckCommand() *cobra.Command {
+	var o checkOptions
 	cmd := &cobra.Command{
 		Use:   "check [HOST...]",
 		Short: "Check that the hosts can carry a cluster",
@@ -32,109 +32,62 @@ func newCheckCommand(s streams) *cobra.Command {
 			"in one report; then has the hosts try to reach each other. Nothing is changed on the\n" +
 			"hosts but that the program muster-node is uploaded to them. With --fix, what other\n" +
 			"clusters left there is put aside; `muster reset` puts it back.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			if list {
-				return printChecks(s.out)
-			}
-			c, err := flags.open(s, fix)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			if err := cmp.Or(c.retired, c.validate(cluster.Converge{Hosts: hosts}, hosts, flags.ignore)); err != nil {
-				return err
-			}
-			hosts = c.orAll(hosts)
-			if fix {
-				if err := c.putAside(cmd.Context(), hosts); err != nil {
-					return err
-				}
-			}
-			err = c.check(cmd.Context(), hosts, flags.ignore, output)
-			var unfit *preflightError
-			if errors.As(err, &unfit) {
-				unfit.fixed = fix
-			}
-			return err
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	flags.addIgnore(cmd)
-	addOutput(cmd, &output)
-	cmd.Flags().BoolVar(&list, "list", false, "list the checks without contacting hosts")
-	cmd.Flags().BoolVar(&fix, "fix", false, "put aside what other clusters left on the hosts")
+	o.add(cmd)
+	addIgnore(cmd, &o.ignore)
+	addOutput(cmd, &o.output)
+	cmd.Flags().BoolVar(&o.list, "list", false, "list the checks without contacting hosts")
+	cmd.Flags().BoolVar(&o.fix, "fix", false, "put aside what other clusters left on the hosts")
 	return cmd
 }
 
-// inspect returns the state by which hosts are judged. The control planes are asked too: each host
-// has to reach them.
-func (s *session) inspect(ctx context.Context, hosts []string) (cluster.State, error) {
-	s.LeaveOut = func(inventory.Host, error) bool { return true }
-	have, err := s.observe(ctx, hosts...)
-	if err != nil {
-		return have, err
+func (o *checkOptions) run(ctx context.Context, s streams, args []string) error {
+	if o.list {
+		return printChecks(s.out)
 	}
-	return s.tryPorts(ctx, have, hosts...)
+	o.dryRun = !o.fix
+	return o.with(ctx, s, changes, func(c *session) error {
+		hosts, err := c.hosts(args)
+		if err = errors.Join(err, cluster.ValidateChecks(o.ignore)); err == nil && o.fix {
+			err = putAside(ctx, c, hosts)
+		}
+		if err != nil {
+			return err
+		}
+		return o.check(ctx, c, hosts)
+	})
 }
 
-// check reports on hosts.
-func (s *session) check(ctx context.Context, hosts, ignore []string, output string) error {
-	have, err := s.inspect(ctx, hosts)
+func putAside(ctx context.Context, c *session, hosts []string) error {
+	r, err := c.PutAside(ctx, hosts...)
+	if err != nil {
+		return err
+	}
+	for _, t := range r.Plan.Tasks {
+		for _, step := range t.Steps {
+			printFolded(c.err, fmt.Sprintf("%s: %s", t.Host, step))
+		}
+	}
+	return nil
+}
+
+func (o *checkOptions) check(ctx context.Context, c *session, hosts []string) error {
+	have, findings, err := c.Check(ctx, hosts, o.ignore...)
 	if err != nil {
 		return err
 	}
 	asked := slices.Sorted(maps.Keys(have.Facts))
-	if output != "json" {
-		if err := printWays(s.out, asked, have.Tried, have.Blocked); err != nil {
-			return err
-		}
-		if _, err := fmt.Fprint(s.out, firewallNote(s.Inventory, have)); err != nil {
-			return err
-		}
+	if !o.output.structured() {
+		err = printWays(c.out, asked, have.Tried, have.Blocked)
+		fmt.Fprint(c.out, firewallNote(c.Inventory, have))
 	}
-	if text := s.AnnounceEncapsulation(have); text != "" {
-		fmt.Fprintln(s.err, paragraph(text)) //nolint:errcheck // progress that is not read is no fault
-	}
-	answered := slices.DeleteFunc(slices.Clone(asked), func(name string) bool { return !slices.Contains(hosts, name) })
-	findings := s.Findings(have, hosts, ignore)
-	if err := report(s.out, output, len(answered), len(hosts), findings); err != nil {
-		return err
-	}
-	unreachable := have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...)
+	answered := slices.DeleteFunc(asked, func(name string) bool { return !slices.Contains(hosts, name) })
+	err = errors.Join(err, printCheck(c.out, o.output, len(answered), len(hosts), findings), have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...))
 	if n := preflight.Errors(findings); n > 0 {
-		return errors.Join(unreachable, &preflightError{errors: n})
+		return errors.Join(err, &preflightError{errors: n, fixed: o.fix})
 	}
-	return unreachable
-}
-
-// addOutput adds the flag for the format of the output: text, json, or one of more.
-func addOutput(cmd *cobra.Command, output *string, more ...string) {
-	*output = "text"
-	f := outputFormat{output, append([]string{"text", "json"}, more...)}
-	cmd.Flags().VarP(f, "output", "o", f.list(" or "))
-}
-
-// outputFormat is a flag's value that is one of several formats.
-type outputFormat struct {
-	value *string
-	all   []string
-}
-
-func (f outputFormat) list(last string) string {
-	end := len(f.all) - 1
-	return strings.Join(f.all[:end], ", ") + last + f.all[end]
-}
-
-func (f outputFormat) String() string { return *f.value }
-func (f outputFormat) Type() string   { return "format" }
-
-// Set takes what the person wrote.
-func (f outputFormat) Set(s string) error {
-	if !slices.Contains(f.all, s) {
-		return errors.New("there are " + f.list(" and "))
-	}
-	*f.value = s
-	return nil
+	return err
 }
 
 // checkJSON is what `muster check -o json` prints.
@@ -151,10 +104,10 @@ func newCheckJSON(hosts int, findings []preflight.Finding) checkJSON {
 	return checkJSON{"muster/check/v1", hosts, findings}
 }
 
-// report prints findings on as many hosts as answered, of those that were asked.
-func report(out io.Writer, format string, hosts, asked int, findings []preflight.Finding) error {
-	if format == "json" {
-		return printJSON(out, newCheckJSON(hosts, findings))
+// printCheck prints findings on as many hosts as answered, of those that were asked.
+func printCheck(out io.Writer, output format, hosts, asked int, findings []preflight.Finding) error {
+	if output.structured() {
+		return encode(out, output, newCheckJSON(hosts, findings))
 	}
 	if hosts == 0 {
 		return nil // there is nothing to say of them
@@ -162,22 +115,14 @@ func report(out io.Writer, format string, hosts, asked int, findings []preflight
 	if err := printFindings(out, findings); err != nil {
 		return err
 	}
-	which := plural(asked, "host")
+	which := prose.Plural(asked, "host")
 	if hosts < asked {
 		which = fmt.Sprintf("%d of %s", hosts, which)
 	}
 	errors := preflight.Errors(findings)
 	_, err := fmt.Fprintf(out, "%s, %d checks each: %s, %s\n",
-		which, len(preflight.Names()), plural(errors, "error"), plural(len(findings)-errors, "warning"))
+		which, len(preflight.Names()), prose.Plural(errors, "error"), prose.Plural(len(findings)-errors, "warning"))
 	return err
-}
-
-// plural is a number with its noun.
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // printFindings shows each check once, with the hosts that differ from it: what
@@ -202,7 +147,7 @@ func printFindings(out io.Writer, findings []preflight.Finding) error {
 			hosts[f.Measured] = append(hosts[f.Measured], f.Host)
 		}
 		for i, m := range measured {
-			measured[i] = wrap("  ", strings.Join(hosts[m], ", ")+": "+m)
+			measured[i] = prose.Wrap("  ", strings.Join(hosts[m], ", ")+": "+m)
 		}
 		f := byCheck[check][0]
 		text.WriteString(checkText(preflight.Explanation{Name: check, Severity: f.Severity, Wanted: f.Wanted, Remedy: f.Remedy}, measured...) + "\n")
@@ -222,32 +167,5 @@ func printChecks(out io.Writer) error {
 
 // checkText is a check with what was measured, which is in lines already.
 func checkText(c preflight.Explanation, measured ...string) string {
-	return wrap("", fmt.Sprintf("%s: %s", c.Severity, c.Name)) + strings.Join(measured, "") + wrap("  ", "wanted: "+c.Wanted) + wrap("  ", "next: "+c.Remedy)
-}
-
-// newTable is a plain table: columns by spaces, as kubectl prints them.
-func newTable(out io.Writer) table.Writer {
-	t := table.NewWriter()
-	t.SetOutputMirror(out)
-	t.SuppressTrailingSpaces()
-	style := table.StyleDefault
-	style.Options = table.OptionsNoBordersAndSeparators
-	style.Box.PaddingLeft = ""
-	style.Box.PaddingRight = "   "
-	t.SetStyle(style)
-	return t
-}
-
-// printAs prints a report as JSON if that is the output, and otherwise as text does it.
-func printAs[T any](out io.Writer, output string, report T, text func(io.Writer, T) error) error {
-	if output == "json" {
-		return printJSON(out, report)
-	}
-	return text(out, report)
-}
-
-func printJSON[T any](out io.Writer, v T) error {
-	enc := json.NewEncoder(out)
-	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+	return prose.Wrap("", fmt.Sprintf("%s: %s", c.Severity, c.Name)) + strings.Join(measured, "") + prose.Wrap("  ", "wanted: "+c.Wanted) + prose.Wrap("  ", "next: "+c.Remedy)
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,22 +18,26 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/service"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newTestCommand(s streams) *cobra.Command {
+func newTestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "test", Short: "Test the connections between all nodes and their pods",
 		Long: "Test what a cluster should be able to do. `muster status` is shorter, and about the hosts.",
 	}
-	cmd.AddCommand(newTestConnectivityCommand(s))
+	cmd.AddCommand(newTestConnectivityCommand())
 	return cmd
 }
 
-func newTestConnectivityCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
-	var peers int
-	var underlay bool
+type testConnectivityOptions struct {
+	clusterFlags
+	peers    int
+	underlay bool
+}
+
+func newTestConnectivityCommand() *cobra.Command {
+	var o testConnectivityOptions
 	cmd := &cobra.Command{
 		Use:   "connectivity [HOST...]",
 		Short: "Test connections between all nodes, and their MTU",
@@ -41,36 +46,34 @@ func newTestConnectivityCommand(s streams) *cobra.Command {
 			fmt.Sprintf("In clusters of up to %d nodes all pairs are tested. In larger ones each node tries 20 others and is tried by 20; --peers changes that.\n\n", connectivity.EveryPair) +
 			"Each node has a test pod meanwhile, and namespace kube-system a test Service. Both are deleted at the end, and after Ctrl-C. " +
 			"The exit code is 0 if every connection works and 1 if one does not.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			switch {
-			case len(hosts) == 1:
-				return errors.New("a connection has two ends: name at least two hosts, or none for all")
-			case peers < 0:
-				return errors.New("--peers is a number of nodes: 0 is the usual one")
-			}
-			c, err := flags.openGuest(s, hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			r, err := c.Connectivity(cmd.Context(), hosts, peers, underlay)
-			stop()
-			if err != nil {
-				return errors.Join(err, c.settle(cmd.Context(), nil))
-			}
-			err = printAs(s.out, output, r, printConnectivity)
-			if err == nil && !r.Works {
-				return fmt.Errorf("not every connection between the nodes of cluster %s works", r.Cluster)
-			}
-			return err
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
-	addUnderlay(cmd, &underlay)
-	cmd.Flags().IntVar(&peers, "peers", 0, "how many other nodes each one tries; 0 is all in small clusters, and 20 in large ones")
+	o.add(cmd)
+	addOutput(cmd, &o.output)
+	addUnderlay(cmd, &o.underlay)
+	cmd.Flags().IntVar(&o.peers, "peers", 0, "how many other nodes each one tries; 0 is all in small clusters, and 20 in large ones")
 	return cmd
+}
+
+func (o *testConnectivityOptions) run(ctx context.Context, c *session, hosts []string) error {
+	switch {
+	case len(hosts) == 1:
+		return errors.New("a connection has two ends: name at least two hosts, or none for all")
+	case o.peers < 0:
+		return errors.New("--peers is a number of nodes: 0 is the usual one")
+	}
+	if _, err := c.hosts(hosts); err != nil {
+		return err
+	}
+	r, err := c.Connectivity(ctx, hosts, o.peers, o.underlay)
+	if err != nil {
+		return errors.Join(err, c.Settle(ctx))
+	}
+	err = printAs(c.out, o.output, r, printConnectivity)
+	if err == nil && !r.Works {
+		return fmt.Errorf("not every connection between the nodes of cluster %s works", r.Cluster)
+	}
+	return err
 }
 
 func addUnderlay(cmd *cobra.Command, underlay *bool) {
@@ -99,10 +102,10 @@ func printConnectivity(out io.Writer, r connectivity.Report) error {
 	t.Render()
 	below := "\n"
 	if r.Works {
-		below += wrap("", fmt.Sprintf("All connections between %s work.", plural(len(names), "node")))
+		below += prose.Wrap("", fmt.Sprintf("All connections between %s work.", prose.Plural(len(names), "node")))
 	}
 	if r.UnderlayUntested {
-		below += wrap("", "The test pods had addresses of flannel. --underlay tests those of the machines' network.")
+		below += prose.Wrap("", "The test pods had addresses of flannel. --underlay tests those of the machines' network.")
 	}
 	var parts []string
 	for _, f := range r.Findings {

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 // verdict is whether the cluster is healthy, and whether it would survive the loss of a
@@ -27,7 +27,7 @@ func verdict(st cluster.Status) string {
 		}
 		bare = bare && h.Bare()
 	}
-	text := fmt.Sprintf("cluster %s is NOT healthy: something is wrong with %d of %s.", st.Cluster, ill, plural(len(st.Hosts), "host"))
+	text := fmt.Sprintf("cluster %s is NOT healthy: something is wrong with %d of %s.", st.Cluster, ill, prose.Plural(len(st.Hosts), "host"))
 	switch {
 	case ill > 0 && st.Survival != nil:
 		return text + " It " + st.Survival.String() + "."
@@ -58,7 +58,7 @@ func printControlPlane(out io.Writer, st cluster.Status) error {
 	}
 	var lines []string
 	if b := st.Backup; b != nil {
-		lines = append(lines, fmt.Sprintf("The newest backup is %s old, on %s, and was restored to test it.", ago(time.Since(b.Created)), b.On))
+		lines = append(lines, fmt.Sprintf("The newest backup is %s old, on %s, and was restored to test it.", prose.Ago(time.Since(b.Created)), b.On))
 	} else if st.Etcd != nil {
 		lines = append(lines, "There is no backup that can be restored: `muster backup create` creates one.")
 	}
@@ -107,7 +107,7 @@ func memberCells(m etcd.Member) (role, size string) {
 	if !m.Healthy {
 		return m.Role() + ", DOWN", "-"
 	}
-	return m.Role(), bytesText(m.DBSize)
+	return m.Role(), prose.Bytes(m.DBSize)
 }
 
 // serverState is an API server's state on the nodes.
@@ -116,20 +116,8 @@ func serverState(a cluster.APIServer) string {
 	case a.State != balancer.Ready && a.State != balancer.Unknown:
 		return strings.ToUpper(string(a.State))
 	case a.ReadyOn < a.Nodes:
-		return fmt.Sprintf("ready on %d of %s", a.ReadyOn, plural(a.Nodes, "node"))
+		return fmt.Sprintf("ready on %d of %s", a.ReadyOn, prose.Plural(a.Nodes, "node"))
 	default:
 		return string(a.State)
-	}
-}
-
-// warnDisruption explains what a plan would mean while part of the control plane is down.
-func (s *session) warnDisruption(have cluster.State, p plan.Plan) {
-	s.warn(cluster.Disruption(have, p))
-}
-
-// warn prints a warning, unless it is empty.
-func (s streams) warn(text string) {
-	if text != "" {
-		fmt.Fprintln(s.err, foldWords("warning: "+text, columnsOf(s.err)))
 	}
 }

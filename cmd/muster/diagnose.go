@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -16,20 +17,25 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/diagnose/stuck"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newDiagnoseCommand(s streams) *cobra.Command {
+func newDiagnoseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "diagnose", Short: "Find why a Service does not answer, or why objects are stuck",
 		Long: "Find the cause of what does not work in a cluster whose hosts are well. `muster status` is about the hosts.",
 	}
-	cmd.AddCommand(newDiagnoseServiceCommand(s), newDiagnoseStuckCommand(s))
+	cmd.AddCommand(newDiagnoseServiceCommand(), newDiagnoseStuckCommand())
 	return cmd
 }
 
-func newDiagnoseServiceCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output, from string
+type diagnoseServiceOptions struct {
+	clusterFlags
+	from, namespace string
+}
+
+func newDiagnoseServiceCommand() *cobra.Command {
+	var o diagnoseServiceOptions
 	cmd := &cobra.Command{
 		Use:   "service [NAMESPACE/]NAME [HOST...]",
 		Short: "Follow the way to a Service, and name the first broken link",
@@ -39,41 +45,40 @@ func newDiagnoseServiceCommand(s streams) *cobra.Command {
 			"Nothing is changed. Connections are closed at once; to UDP ports an empty datagram is sent. The exit code is 0 if no link is broken and 1 if one is; " +
 			"docs/troubleshooting-services.md explains the faults.",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			namespace, name, err := objectName("Service", args[0])
-			if err != nil {
-				return err
-			}
-			to := cluster.WayTo{Namespace: namespace, Name: name, Hosts: args[1:]}
-			if from != "" {
-				namespace, name, err := objectName("pod", from)
-				if err != nil {
-					return err
-				}
-				to.Client = namespace + "/" + name
-			}
-			c, err := flags.openGuest(s, to.Hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			r, err := c.Service(cmd.Context(), to)
-			stop()
-			if err != nil {
-				return err
-			}
-			err = printAs(s.out, output, r, printService)
-			if err == nil && !r.Works {
-				return fmt.Errorf("the first broken link to Service %s: %s", r.Service, r.Findings[0].Link)
-			}
-			return err
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
-	cmd.Flags().StringVar(&from, "from", "", "running `pod`, as NAMESPACE/NAME, from which connections are tried instead of a new one on each node")
+	o.add(cmd)
+	addNamespace(cmd, &o.namespace)
+	addOutput(cmd, &o.output)
+	cmd.Flags().StringVar(&o.from, "from", "", "running `pod`, as NAMESPACE/NAME, from which connections are tried instead of a new one on each node")
 	return cmd
+}
+
+func (o *diagnoseServiceOptions) run(ctx context.Context, c *session, args []string) error {
+	in, name, err := objectName("Service", o.namespace, args[0])
+	if err != nil {
+		return err
+	}
+	to := cluster.WayTo{Namespace: in, Name: name, Hosts: args[1:]}
+	if o.from != "" {
+		in, name, err := objectName("pod", o.namespace, o.from)
+		if err != nil {
+			return err
+		}
+		to.Client = in + "/" + name
+	}
+	if _, err := c.hosts(to.Hosts); err != nil {
+		return err
+	}
+	r, err := c.Service(ctx, to)
+	if err != nil {
+		return err
+	}
+	err = printAs(c.out, o.output, r, printService)
+	if err == nil && !r.Works {
+		return fmt.Errorf("the first broken link to Service %s: %s", r.Service, r.Findings[0].Link)
+	}
+	return err
 }
 
 // printService prints a line for each link, the nodes if they differ, and what is wrong.
@@ -89,7 +94,7 @@ func printService(out io.Writer, r service.Report) error {
 		t.AppendRow(table.Row{l.Name, states[l.State], says})
 	}
 	const others = 11 + 3 + 6 + 3 // the widths of the first two columns
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 3, WidthMax: width - others, WidthMaxEnforcer: text.WrapSoft}})
+	t.SetColumnConfigs([]table.ColumnConfig{{Number: 3, WidthMax: prose.Width - others, WidthMaxEnforcer: prose.Fill}})
 	t.Style().Format.Header = text.FormatDefault // it has a name
 	t.Render()
 	var below strings.Builder
@@ -127,12 +132,12 @@ func printServiceNodes(out io.Writer, nodes []service.Node) {
 		for _, n := range rows {
 			t.AppendRow(table.Row{cluster.ShortList(with[n]), countText(n.DNS), countText(n.Proxier), countText(n.ClusterIP), countText(n.NodePort), countText(n.Endpoints), countText(n.FromPod)})
 		}
-		t.SetColumnConfigs([]table.ColumnConfig{{Number: 1, WidthMax: 14, WidthMaxEnforcer: text.WrapSoft}})
+		t.SetColumnConfigs([]table.ColumnConfig{{Number: 1, WidthMax: 14, WidthMaxEnforcer: prose.Fill}})
 		t.Render()
 	}
 	for _, n := range nodes {
 		if n.Problem != "" {
-			fmt.Fprint(out, "\n"+wrap("", n.Name+" has not tried everything: "+n.Problem))
+			fmt.Fprint(out, "\n"+prose.Wrap("", n.Name+" has not tried everything: "+n.Problem))
 		}
 	}
 }
@@ -149,9 +154,13 @@ func countText(c service.Count) string {
 	return fmt.Sprintf("%d of %d", c.Reached, c.Of)
 }
 
-func newDiagnoseStuckCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type diagnoseStuckOptions struct {
+	clusterFlags
+	namespace string
+}
+
+func newDiagnoseStuckCommand() *cobra.Command {
+	var o diagnoseStuckOptions
 	cmd := &cobra.Command{
 		Use:   "stuck [NAMESPACE]",
 		Short: "Find what is not deleted or does not start, and why",
@@ -160,28 +169,24 @@ func newDiagnoseStuckCommand(s streams) *cobra.Command {
 			"the text says what that loses.\n\n" +
 			"Nothing is changed. The exit code is 0 if nothing is stuck and 1 if something is; docs/troubleshooting-stuck.md explains the faults.",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := flags.openGuest(s)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			r, err := c.Stuck(cmd.Context(), append(args, "")[0])
-			stop()
-			if err != nil {
-				return err
-			}
-			err = printAs(s.out, output, r, printStuckObjects)
-			if err == nil && len(r.Findings) > 0 {
-				return fmt.Errorf("cluster %s has objects that are stuck", c.Inventory.Cluster)
-			}
-			return err
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addNamespace(cmd, &o.namespace)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *diagnoseStuckOptions) run(ctx context.Context, c *session, args []string) error {
+	r, err := c.Stuck(ctx, append(args, o.namespace)[0])
+	if err != nil {
+		return err
+	}
+	err = printAs(c.out, o.output, r, printStuckObjects)
+	if err == nil && len(r.Findings) > 0 {
+		return fmt.Errorf("cluster %s has objects that are stuck", c.Inventory.Cluster)
+	}
+	return err
 }
 
 // printStuckObjects prints each cause with its objects.
@@ -199,7 +204,7 @@ func printStuckObjects(out io.Writer, r stuck.Report) error {
 		parts = append(parts, "Nothing is stuck.\n")
 	}
 	for _, problem := range r.Unread {
-		parts = append(parts, wrap("", "not everything could be read: "+problem))
+		parts = append(parts, prose.Wrap("", "not everything could be read: "+problem))
 	}
 	_, err := io.WriteString(out, strings.Join(parts, "\n"))
 	return err

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/metrics"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/phases/leave"
 )
@@ -31,34 +33,35 @@ func addMetrics(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVar(path, "metrics", "", "also write metrics for the textfile collector of node_exporter to this `file`")
 }
 
-func newDriftCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output, metricsFile string
+type driftOptions struct {
+	clusterFlags
+	metricsFile string
+}
+
+func newDriftCommand() *cobra.Command {
+	var o driftOptions
 	cmd := &cobra.Command{
 		Use: "drift", Short: "Compare the cluster with the inventory, for a timer",
 		Long: "Compares all hosts with the inventory, as `muster plan` does, and changes none of them. " + driftCodes,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := flags.openGuest(s)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			d, err := c.drift(cmd.Context())
-			if cmd.Context().Err() != nil {
-				return err
-			}
-			written := writeDriftMetrics(metricsFile, []cluster.Drift{d.Drift})
-			if err != nil {
-				return errors.Join(err, written)
-			}
-			return errors.Join(printAs(s.out, output, d, printDrift), written, d.Err())
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
-	addMetrics(cmd, &metricsFile)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
+	addMetrics(cmd, &o.metricsFile)
 	return cmd
+}
+
+func (o *driftOptions) run(ctx context.Context, c *session, _ []string) error {
+	d, err := findDrift(ctx, c.Cluster)
+	if ctx.Err() != nil {
+		return err
+	}
+	written := writeDriftMetrics(o.metricsFile, []cluster.Drift{d.Drift})
+	if err != nil {
+		return errors.Join(err, written)
+	}
+	return errors.Join(printAs(c.out, o.output, d, printDrift), written, d.Err())
 }
 
 // driftJSON is what `muster drift -o json` prints.
@@ -67,13 +70,9 @@ type driftJSON struct {
 	cluster.Drift
 }
 
-func (s *session) drift(ctx context.Context) (driftJSON, error) {
-	if s.retired != nil {
-		return driftJSON{}, s.retired
-	}
-	defer s.logPending()()
-	_ = s.chooseBackupKey(cluster.State{}, nil) // used only if the control planes have lost their configuration of backups
-	d, err := s.Drift(ctx, cluster.Converge{Drain: leave.Drain{Timeout: drainTimeout}})
+// findDrift compares a cluster with its inventory.
+func findDrift(ctx context.Context, c *cluster.Cluster) (driftJSON, error) {
+	d, err := c.Drift(ctx, cluster.Converge{Drain: leave.Drain{Timeout: cluster.DefaultDrainTimeout}})
 	return driftJSON{"muster/drift/v1", d}, err
 }
 
@@ -95,10 +94,10 @@ func printDrift(out io.Writer, d driftJSON) error {
 		others[reason] = append(others[reason], name)
 	}
 	for _, what := range slices.Sorted(maps.Keys(others)) {
-		fmt.Fprintln(&text, foldWords(cluster.ShortList(others[what])+": "+what, columnsOf(out)))
+		fmt.Fprintln(&text, prose.Fold(cluster.ShortList(others[what])+": "+what, columnsOf(out)))
 	}
 	if d.Err() == nil {
-		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, plural(d.Hosts, "host"))
+		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, prose.Plural(d.Hosts, "host"))
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
@@ -133,53 +132,42 @@ func writeDriftMetrics(path string, all []cluster.Drift) error {
 	return nil
 }
 
-func newFleetDriftCommand(s streams) *cobra.Command {
-	var flags fleetFlags
-	var metricsFile string
+type fleetDriftOptions struct {
+	fleetFlags
+	metricsFile string
+}
+
+func newFleetDriftCommand() *cobra.Command {
+	var o fleetDriftOptions
 	cmd := &cobra.Command{
 		Use: "drift [PATH...]", Short: "Compare the clusters with their inventories, for a timer",
 		Long: "Runs `muster drift` for each cluster. " + driftCodes,
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.clusters(paths)
-			if err != nil {
-				return err
-			}
-			all := flags.drift(cmd.Context(), s, clusters)
-			if cmd.Context().Err() == nil {
-				err = writeDriftMetrics(metricsFile, drifts(all))
-			}
-			return errors.Join(reportAll(cmd.Context(), s, &flags, "drift", all, printDrifts, "with drift, or not checked completely"), err)
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
-	addMetrics(cmd, &metricsFile)
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
+	addMetrics(cmd, &o.metricsFile)
 	return cmd
 }
 
-func (f *fleetFlags) drift(ctx context.Context, s streams, clusters []fleet.Cluster) []answer[driftJSON] {
-	p := newFleetProgress(ctx, s, "drift", len(clusters))
-	return askAll(ctx, f, clusters, p, func(ctx context.Context, c fleet.Cluster) (*driftJSON, error) {
-		one, err := f.openGuest(c, p)
-		if err != nil {
-			return nil, err
-		}
-		defer one.close()
-		d, err := one.drift(ctx)
-		if err == nil && d.Err() != nil {
-			err = reportedError{d.Err()}
-		}
-		return &d, err
+func (o *fleetDriftOptions) run(ctx context.Context, s streams, paths []string) error {
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "drift", visits, func(ctx context.Context, c *cluster.Cluster) (*driftJSON, error) {
+		d, err := findDrift(ctx, c)
+		return &d, cmp.Or(err, reported(d.Err()))
 	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(reportAll(ctx, s, &o.fleetFlags, "drift", all, printDrifts, "with drift, or not checked completely"), writeDriftMetrics(o.metricsFile, drifts(all)))
 }
 
 // drifts returns the results of a fleet. All hosts of a cluster without one are unknown; if its inventory cannot be
 // read, the file stands for them.
-func drifts(all []answer[driftJSON]) []cluster.Drift {
+func drifts(all []fleet.Answer[driftJSON]) []cluster.Drift {
 	var found []cluster.Drift
 	for _, a := range all {
-		if a.value != nil {
-			found = append(found, a.value.Drift)
+		if a.Value != nil {
+			found = append(found, a.Value.Drift)
 			continue
 		}
 		if slices.ContainsFunc(found, func(d cluster.Drift) bool { return d.Cluster == a.Name }) {
@@ -197,11 +185,11 @@ func drifts(all []answer[driftJSON]) []cluster.Drift {
 	return found
 }
 
-func printDrifts(out io.Writer, all []answer[driftJSON]) error {
+func printDrifts(out io.Writer, all []fleet.Answer[driftJSON]) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "DRIFTED", "NOT CHECKED"})
 	for _, a := range all {
-		if a.value == nil {
+		if a.Value == nil {
 			t.AppendRow(table.Row{a.Name, "-", "all"})
 			continue
 		}
@@ -211,7 +199,7 @@ func printDrifts(out io.Writer, all []answer[driftJSON]) error {
 			}
 			return cluster.ShortList(names)
 		}
-		t.AppendRow(table.Row{a.Name, hosts(slices.Sorted(maps.Keys(a.value.Drifted))), hosts(slices.Sorted(maps.Keys(a.value.Unknown)))})
+		t.AppendRow(table.Row{a.Name, hosts(slices.Sorted(maps.Keys(a.Value.Drifted))), hosts(slices.Sorted(maps.Keys(a.Value.Unknown)))})
 	}
 	t.Render()
 	return nil

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,25 +17,28 @@ import (
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/diagnose/stuck"
 	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/upgrade"
 )
 
-func newExplainCommand(s streams) *cobra.Command {
+func newExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FAULT|exit CODE",
 		Short: "Explain a fault by its name, or a container's exit code",
 		Long: "Explain a fault or a check by the name that it has in the documents and with `-o json`, such as `muster explain pods-apart`, or what the exit code of a container means: " +
 			"`muster explain exit 137`. No host is contacted.",
 		Args: cobra.RangeArgs(1, 2),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if len(args) == 2 || args[0] == "exit" {
-				return explainExit(s.out, args)
-			}
-			return explainFault(s.out, args[0])
-		},
+		RunE: runE(runExplain),
 	}
+}
+
+func runExplain(_ context.Context, s streams, args []string) error {
+	if len(args) == 2 || args[0] == "exit" {
+		return explainExit(s.out, args)
+	}
+	return explainFault(s.out, args[0])
 }
 
 func explainExit(out io.Writer, args []string) error {
@@ -48,7 +52,7 @@ func explainExit(out io.Writer, args []string) error {
 		return errors.New("an exit code is a number from 0 to 255: write `muster explain exit 137`")
 	}
 	c := objects.ExplainExit(code)
-	_, err := io.WriteString(out, wrap("", fmt.Sprintf("exit code %d: %s", code, c.Says))+wrap("  ", "next: "+c.Remedy))
+	_, err := io.WriteString(out, prose.Wrap("", fmt.Sprintf("exit code %d: %s", code, c.Says))+prose.Wrap("  ", "next: "+c.Remedy))
 	return err
 }
 
@@ -56,7 +60,7 @@ func explainFault(out io.Writer, name string) error {
 	var names []string
 	for _, f := range slices.Concat(diagnose.Faults(), service.Faults(), stuck.Faults()) {
 		if f.Name == name {
-			_, err := io.WriteString(out, wrap("", f.Name+": "+f.Symptom)+wrap("  ", "next: "+f.Remedy))
+			_, err := io.WriteString(out, prose.Wrap("", f.Name+": "+f.Symptom)+prose.Wrap("  ", "next: "+f.Remedy))
 			return err
 		}
 		names = append(names, f.Name)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/cmdline"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -26,8 +28,13 @@ var clientPages = map[string]string{
 // platform is an operating system and an architecture, by their names in Go.
 type platform struct{ os, arch string }
 
-func newBundleExtractCommand(s streams, choice *bundleChoice) *cobra.Command {
-	var to string
+type bundleExtractOptions struct {
+	to     string
+	choice *bundleChoice
+}
+
+func newBundleExtractCommand(choice *bundleChoice) *cobra.Command {
+	o := bundleExtractOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "extract ARTIFACT...",
 		Short: "Take programs out of a bundle, such as kubectl and helm",
@@ -39,22 +46,24 @@ func newBundleExtractCommand(s streams, choice *bundleChoice) *cobra.Command {
 		Example: "  muster bundle extract kubectl helm k9s --to ~/.local/bin\n" +
 			"  muster bundle extract crictl && scp crictl HOST:",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(_ *cobra.Command, names []string) error {
-			b, err := choice.open()
-			if err != nil {
-				return err
-			}
-			for _, name := range names {
-				if err := extract(s.out, b, name, to, platform{runtime.GOOS, runtime.GOARCH}); err != nil {
-					return fmt.Errorf("extract %s: %w", name, err)
-				}
-			}
-			return nil
-		},
+		RunE: runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
-	cmd.Flags().StringVar(&to, "to", ".", "directory to write to")
+	cmd.Flags().StringVar(&o.to, "to", ".", "directory to write to")
 	return cmd
+}
+
+func (o *bundleExtractOptions) run(_ context.Context, s streams, names []string) error {
+	b, err := o.choice.open()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := extract(s.out, b, name, o.to, platform{runtime.GOOS, runtime.GOARCH}); err != nil {
+			return fmt.Errorf("extract %s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // findArtifact returns the artifact that a user on the computer here means by a name.
@@ -115,7 +124,7 @@ func findClient(b *bundle.Bundle, name, arch string, here platform) (bundle.Arti
 		out, then = "clients", "`muster bundle extract "+bundle.NameFor(name, arch)+" --bundle clients`"
 	}
 	return bundle.Artifact{}, fmt.Errorf("bundle %s has no %s for %s: in muster's source tree on Linux, run `%s`, and then %s",
-		b.Dir(), name, arch, quoted(append(command, "--out", out)...), then)
+		b.Dir(), name, arch, cmdline.Quote(append(command, "--out", out)...), then)
 }
 
 func extract(out io.Writer, b *bundle.Bundle, name, to string, here platform) error {

@@ -8,27 +8,23 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 )
 
-func newFleetCommand(s streams) *cobra.Command {
+func newFleetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fleet", Short: "Check and change several clusters, in waves",
 		Long: "Commands for several clusters. PATH is an inventory file, a directory of them, or a pattern such as 'clusters/*/muster.yaml'; " +
 			"there may be several, and without any it is the current directory.\n\n" +
 			"`labels: {site: berlin}` in an inventory file labels the cluster, and `--select site=berlin` selects it.",
 	}
-	cmd.AddCommand(newFleetStatusCommand(s), newFleetCheckCommand(s), newFleetPlanCommand(s), newFleetDriftCommand(s), newFleetApplyCommand(s), newFleetCertsCommand(s),
-		newFleetVulnerabilitiesCommand(s), newFleetExecCommand(s))
+	cmd.AddCommand(newFleetStatusCommand(), newFleetCheckCommand(), newFleetPlanCommand(), newFleetDriftCommand(), newFleetApplyCommand(), newFleetCertsCommand(),
+		newFleetVulnerabilitiesCommand(), newFleetExecCommand())
 	return cmd
 }
 
@@ -39,7 +35,7 @@ type fleetFlags struct {
 	selector string
 	skip     []string
 	parallel int
-	output   string
+	output   format
 }
 
 func (f *fleetFlags) add(cmd *cobra.Command) {
@@ -68,72 +64,36 @@ func (f *fleetFlags) clusters(paths []string) ([]fleet.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := fleet.List{Paths: slices.Concat(f.files, paths), Skip: f.skip, Selector: selector, Read: readStandalone}
+	list := fleet.List{Paths: slices.Concat(f.files, paths), Skip: f.skip, Selector: selector}
 	if len(list.Paths) == 0 {
 		list.Paths = []string{"."}
 	}
 	return list.Clusters()
 }
 
-// open is clusterFlags.open for a cluster of the fleet.
-func (f *fleetFlags) open(c fleet.Cluster, s streams, locked bool, p *fleetProgress) (*session, error) {
-	flags := clusterFlags{file: c.File, bundle: f.bundle}
-	return f.openWith(c, s, locked, p, flags.openBundle)
+// open returns a fleet whose progress is shown until that is closed.
+func (f *fleetFlags) open(ctx context.Context, s streams, clusters []fleet.Cluster, doing string, a access) (fleet.Fleet, *fleetProgress, error) {
+	o, err := clusterOptions(ctx, s, f.bundle, a)
+	if err != nil {
+		return fleet.Fleet{}, nil, err
+	}
+	p := newFleetProgress(ctx, s, doing, len(clusters))
+	o.SSH.Ask, o.SSH.Logf = p.asking(o.SSH.Ask), p.logf
+	return fleet.Fleet{Clusters: clusters, AtOnce: f.parallel, Options: o, Follow: p.follow}, p, nil
 }
 
-// openWith is open with the bundle that find returns.
-func (f *fleetFlags) openWith(c fleet.Cluster, s streams, locked bool, p *fleetProgress, find func(inventory.Inventory, string) (*bundle.Bundle, error)) (*session, error) {
-	flags := clusterFlags{file: c.File}
-	one, err := flags.openRead(s, locked, "", c.Inventory, c.Source, find)
+// askAll is fleet.Ask for the clusters at some paths.
+func askAll[T any](ctx context.Context, s streams, f *fleetFlags, paths []string, doing string, a access, ask func(context.Context, *cluster.Cluster) (*T, error)) ([]fleet.Answer[T], error) {
+	clusters, err := f.clusters(paths)
 	if err != nil {
 		return nil, err
 	}
-	one.Pool.AtOnce = max(pool.DefaultAtOnce/f.parallel, 1) // the limit is for all clusters
-	one.Pool.SSH.Ask = p.asking(one.Pool.SSH.Ask)
-	one.Pool.SSH.Logf = func(format string, args ...any) { p.line(c.Name + ": " + fmt.Sprintf(format, args...)) }
-	return one, nil
-}
-
-// openGuest is clusterFlags.openGuest for a cluster of the fleet.
-func (f *fleetFlags) openGuest(c fleet.Cluster, p *fleetProgress) (*session, error) {
-	one, err := f.open(c, silent(), false, p)
+	all, p, err := f.open(ctx, s, clusters, doing, a)
 	if err != nil {
 		return nil, err
 	}
-	one.Pool.Guest = true
-	if err := one.Validate(cluster.Converge{}); err != nil {
-		one.close()
-		return nil, err
-	}
-	return one, nil
-}
-
-// silent are the streams of a cluster whose results are reported together with those of others.
-func silent() streams { return streams{strings.NewReader(""), io.Discard, io.Discard} }
-
-// answer is what a command has found out of one cluster.
-type answer[T any] struct {
-	fleet.Cluster
-	value *T // nil if that is nothing
-	err   error
-}
-
-// askAll calls ask for several clusters at a time, and returns the answers in their order.
-func askAll[T any](ctx context.Context, f *fleetFlags, clusters []fleet.Cluster, p *fleetProgress, ask func(context.Context, fleet.Cluster) (*T, error)) []answer[T] {
 	defer p.close()
-	all := make([]answer[T], len(clusters))
-	for i, c := range clusters {
-		all[i] = answer[T]{Cluster: c, err: c.Err}
-	}
-	fleet.Each(ctx, len(clusters), f.parallel, func(i int) {
-		work := p.begin(clusters[i].Name)
-		if all[i].err == nil {
-			all[i].value, all[i].err = ask(ctx, clusters[i])
-		}
-		p.leave(work)
-		p.ended(all[i].err == nil)
-	})
-	return all
+	return fleet.Ask(ctx, all, ask), context.Cause(ctx)
 }
 
 // fleetJSON is what commands for several clusters print with -o json.
@@ -153,28 +113,28 @@ type fleetAnswerJSON[T any] struct {
 
 // reportAll prints the answers, and returns the errors that are not part of that. which
 // is that of fleetErrors.
-func reportAll[T any](ctx context.Context, s streams, f *fleetFlags, command string, all []answer[T], text func(io.Writer, []answer[T]) error, which string) error {
+func reportAll[T any](ctx context.Context, s streams, f *fleetFlags, command string, all []fleet.Answer[T], text func(io.Writer, []fleet.Answer[T]) error, which string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	print := func(out io.Writer) error { return text(out, all) }
-	if f.output == "json" {
-		print = func(out io.Writer) error { return printAnswers(out, command, all) }
+	if f.output.structured() {
+		print = func(out io.Writer) error { return printAnswers(out, f.output, command, all) }
 	}
 	return errors.Join(print(s.out), fleetErrors(all, which))
 }
 
 // printAnswers prints the answers as JSON.
-func printAnswers[T any](out io.Writer, command string, all []answer[T]) error {
+func printAnswers[T any](out io.Writer, output format, command string, all []fleet.Answer[T]) error {
 	doc := fleetJSON[T]{Schema: "muster/fleet-" + command + "/v1", Clusters: []fleetAnswerJSON[T]{}}
 	for _, a := range all {
-		one := fleetAnswerJSON[T]{Cluster: a.Name, File: a.File, Labels: labelsOf(a.Cluster), Result: a.value}
-		if a.err != nil {
-			one.ExitCode, one.Error = exitCode(a.err), a.err.Error()
+		one := fleetAnswerJSON[T]{Cluster: a.Name, File: a.File, Labels: labelsOf(a.Cluster), Result: a.Value}
+		if a.Err != nil {
+			one.ExitCode, one.Error = exitCode(a.Err), a.Err.Error()
 		}
 		doc.Clusters = append(doc.Clusters, one)
 	}
-	return printJSON(out, doc)
+	return encode(out, output, doc)
 }
 
 // labelsOf returns the labels of a cluster as an object, also if there are none.

@@ -12,14 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/userdir"
 )
 
-// fleetApplyFlags are those of `muster fleet apply`.
-type fleetApplyFlags struct {
+// fleetApplyOptions are those of `muster fleet apply`.
+type fleetApplyOptions struct {
 	fleetFlags
 	waves    string
 	settle   time.Duration
@@ -28,8 +29,8 @@ type fleetApplyFlags struct {
 	strategy fleet.Strategy
 }
 
-func newFleetApplyCommand(s streams) *cobra.Command {
-	var flags fleetApplyFlags
+func newFleetApplyCommand() *cobra.Command {
+	var o fleetApplyOptions
 	cmd := &cobra.Command{
 		Use: "apply [PATH...]", Short: "Make clusters as their inventories say, in waves",
 		Long: "Makes each cluster as its inventory says, as `muster apply` does it, in waves: with --waves canary,10%,50%,100% first the clusters with the label canary, or the smallest one; " +
@@ -41,28 +42,59 @@ func newFleetApplyCommand(s streams) *cobra.Command {
 			"  muster fleet apply clusters/ --waves canary    # the others later\n" +
 			"  muster fleet apply clusters/ --skip rome --yes",
 		SuggestFor: []string{"upgrade", "update", "rollout"},
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.check(paths)
-			if err != nil {
-				return err
-			}
-			return flags.apply(cmd.Context(), s, clusters)
-		},
+		RunE:       runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
-	addDrain(cmd, &flags.goal.Drain)
-	cmd.Flags().StringSliceVar(&flags.goal.Ignore, "ignore", nil, "checks whose errors only warn")
-	cmd.Flags().BoolVar(&flags.goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
-	cmd.Flags().StringVar(&flags.waves, "waves", "canary,10%,50%,100%", "`waves`, each with the share of all clusters that is changed at its end")
-	cmd.Flags().DurationVar(&flags.settle, "settle", time.Minute, "how long the clusters of a wave have to be healthy before the next one")
-	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
+	addDrain(cmd, &o.goal.Drain)
+	addIgnore(cmd, &o.goal.Ignore)
+	cmd.Flags().BoolVar(&o.goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
+	cmd.Flags().StringVar(&o.waves, "waves", "canary,10%,50%,100%", "`waves`, each with the share of all clusters that is changed at its end")
+	cmd.Flags().DurationVar(&o.settle, "settle", time.Minute, "how long the clusters of a wave have to be healthy before the next one")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
 	return cmd
+}
+
+func (o *fleetApplyOptions) run(ctx context.Context, s streams, paths []string) error {
+	clusters, err := o.check(paths)
+	if err != nil {
+		return err
+	}
+	f, p, err := o.open(ctx, s, clusters, "plan", reads)
+	if err != nil {
+		return err
+	}
+	r := &fleetRun{streams: s, flags: o}
+	r.Proposal, err = f.Propose(ctx, o.goal, o.strategy)
+	if p.close(); err != nil {
+		return errors.Join(err, cluster.ErrNothingChanged)
+	}
+	reportFindings(r.Previews)
+	if err := r.announce(r.Previews, r.Left); err != nil {
+		return err
+	}
+	changing := slices.DeleteFunc(slices.Clone(r.Previews), func(a fleet.Answer[fleet.Preview]) bool { return a.Err != nil || !r.Pending(a.Cluster) })
+	if len(changing) == 0 {
+		if err := fleetErrors(r.Previews, "with hosts that are not fit"); err != nil {
+			return errors.Join(err, cluster.ErrNothingChanged)
+		}
+		return r.rollout(ctx) // which checks whether all are healthy
+	}
+	if !o.yes {
+		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to go on: ", len(changing), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
+		if err := s.typed(ctx, question, "yes"); err != nil {
+			return err
+		}
+	}
+	if r.logs, err = userdir.CreateState("fleet", time.Now().UTC().Format("20060102T150405Z")); err != nil {
+		return err
+	}
+	return r.rollout(ctx)
 }
 
 // check returns the clusters, or all faults of the flags and the inventories: one that cannot be read is one that
 // would stay as it is, unnoticed.
-func (f *fleetApplyFlags) check(paths []string) ([]fleet.Cluster, error) {
+func (f *fleetApplyOptions) check(paths []string) ([]fleet.Cluster, error) {
 	var err error
 	if f.strategy, err = fleet.ParseStrategy(f.waves); err != nil {
 		err = fmt.Errorf("--waves %s: %w", f.waves, err)
@@ -71,7 +103,7 @@ func (f *fleetApplyFlags) check(paths []string) ([]fleet.Cluster, error) {
 		err = errors.Join(err, errors.New("--settle: a time cannot be negative"))
 	}
 	clusters, unread := f.clusters(paths)
-	if err = errors.Join(err, unread, known(f.goal.Ignore)); err != nil {
+	if err = errors.Join(err, unread, cluster.ValidateChecks(f.goal.Ignore)); err != nil {
 		return nil, err
 	}
 	var faults fleetErrorList
@@ -83,118 +115,51 @@ func (f *fleetApplyFlags) check(paths []string) ([]fleet.Cluster, error) {
 		}
 	}
 	if len(files) > 0 {
-		faults.errs = append(faults.errs, fmt.Errorf("no cluster was changed: correct the files, or leave them out with --skip %s", quoted(strings.Join(files, ","))))
+		faults.errs = append(faults.errs, fmt.Errorf("no cluster was changed: correct the files, or leave them out with --skip %s", cmdline.Quote(strings.Join(files, ","))))
 	}
 	return clusters, faults.error()
 }
 
-// apply prints what changes, asks, and executes the rollout.
-func (f *fleetApplyFlags) apply(ctx context.Context, s streams, clusters []fleet.Cluster) error {
-	waves, left := f.strategy.Waves(clusters)
-	run := &fleetRun{streams: s, flags: f, waves: waves, plans: make(map[string]answer[clusterPlan])}
-	var ordered []fleet.Cluster
-	for _, w := range waves {
-		ordered = append(ordered, w.Clusters...)
-	}
-	plans := f.plan(ctx, s, ordered, f.goal)
-	if ctx.Err() != nil {
-		return errors.Join(context.Cause(ctx), cluster.ErrNothingChanged)
-	}
-	changing := 0
-	for i, p := range plans {
-		if p.value != nil && p.value.absent != nil { // no host of the cluster is changed then
-			plans[i].err = errors.Join(p.err, p.value.absent)
-			p = plans[i]
-		}
-		run.plans[p.File] = p
-		if p.err == nil && run.Pending(p.Cluster) {
-			changing++
-		}
-	}
-	if err := run.announce(plans, left); err != nil {
-		return err
-	}
-	if changing == 0 {
-		if err := fleetErrors(plans, "with hosts that are not fit"); err != nil {
-			return errors.Join(err, cluster.ErrNothingChanged)
-		}
-		return run.rollout(ctx) // which checks whether all are healthy
-	}
-	if !f.yes {
-		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to go on: ", changing, plural(len(plans), "cluster"), plural(len(waves), "wave"))
-		if err := s.typed(ctx, question, "yes"); err != nil {
-			return err
-		}
-	}
-	if err := run.prepare(plans); err != nil {
-		return err
-	}
-	return run.rollout(ctx)
-}
-
 // announce prints what changes in which wave, what would stop the rollout, and which clusters are not part of it.
-func (r *fleetRun) announce(plans []answer[clusterPlan], left []fleet.Cluster) error {
+func (r *fleetRun) announce(plans []fleet.Answer[fleet.Preview], left []fleet.Cluster) error {
 	waves := make(map[string]string)
-	for _, w := range r.waves {
+	for _, w := range r.Waves {
 		for _, c := range w.Clusters {
 			waves[c.File] = w.Name
 		}
 	}
-	pending := slices.DeleteFunc(slices.Clone(plans), func(p answer[clusterPlan]) bool { return !r.Pending(p.Cluster) })
+	pending := slices.DeleteFunc(slices.Clone(plans), func(p fleet.Answer[fleet.Preview]) bool { return !r.Pending(p.Cluster) })
 	if len(pending) > 0 {
 		if err := printPlans(r.err, pending, waves); err != nil {
 			return err
 		}
 	}
 	if n := len(plans) - len(pending); n > 0 {
-		fmt.Fprintf(r.err, "as their inventories say: %d of %s\n", n, plural(len(plans), "cluster"))
+		fmt.Fprintf(r.err, "as their inventories say: %d of %s\n", n, prose.Plural(len(plans), "cluster"))
 	}
 	if len(left) > 0 {
-		fmt.Fprint(r.err, wrap("", "in none of the waves: "+clusterNames(left)))
+		fmt.Fprint(r.err, prose.Wrap("", "in none of the waves: "+clusterNames(left)))
 	}
 	r.warn(pending)
 	return nil
 }
 
 // warn prints what would stop the rollout.
-func (r *fleetRun) warn(plans []answer[clusterPlan]) {
+func (r *fleetRun) warn(plans []fleet.Answer[fleet.Preview]) {
 	var obstacles fleetErrorList
 	var names []string
 	for _, p := range plans {
-		if p.err != nil {
-			obstacles.add(p.Name, p.err, false)
+		if p.Err != nil {
+			obstacles.add(p.Name, p.Err, false)
 			names = append(names, p.Name)
 		}
 	}
 	for _, e := range obstacles.errs {
-		fmt.Fprint(r.err, wrap("", "warning: "+e.Error()))
+		fmt.Fprint(r.err, prose.Wrap("", "warning: "+e.Error()))
 	}
 	if len(names) > 0 && len(names) < len(plans) {
-		fmt.Fprint(r.err, wrap("", fmt.Sprintf("warning: the rollout will stop there unless that is solved before. --skip %s continues without it", strings.Join(names, ","))))
+		fmt.Fprint(r.err, prose.Wrap("", fmt.Sprintf("warning: the rollout will stop there unless that is solved before. --skip %s continues without it", strings.Join(names, ","))))
 	}
-}
-
-// prepare creates what the clusters share on this computer: the directory of the logs, and the key of their backups,
-// of which each of several clusters at a time would create its own.
-func (r *fleetRun) prepare(plans []answer[clusterPlan]) (err error) {
-	if r.logs, err = stateDir("fleet", time.Now().UTC().Format("20060102T150405Z")); err != nil {
-		return err
-	}
-	for _, p := range plans {
-		if p.value == nil || !p.value.backupKey {
-			continue
-		}
-		path, err := userdir.BackupKey()
-		if err != nil {
-			return err
-		}
-		_, created, err := backup.OperatorKey(path, true)
-		if created {
-			fmt.Fprint(r.err, newKeyText(path))
-		}
-		return err
-	}
-	return nil
 }
 
 func clusterNames(all []fleet.Cluster) string {

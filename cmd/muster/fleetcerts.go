@@ -16,49 +16,46 @@ import (
 	"github.com/muster-project/muster/fleet"
 )
 
-func newFleetCertsCommand(s streams) *cobra.Command {
-	var flags fleetFlags
+type fleetCertsOptions struct{ fleetFlags }
+
+func newFleetCertsCommand() *cobra.Command {
+	var o fleetCertsOptions
 	cmd := &cobra.Command{
 		Use: "certs [PATH...]", Short: "Show which certificates expire first",
 		Long: "Shows for each cluster the certificate and the CA that expire first, and how many should have been renewed by now. `muster certs status` lists all of a cluster.\n\n" +
 			"The exit code is 0 if all were renewed in time.",
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.clusters(paths)
-			if err != nil {
-				return err
-			}
-			p := newFleetProgress(cmd.Context(), s, "certificates", len(clusters))
-			all := askAll(cmd.Context(), &flags, clusters, p, func(ctx context.Context, c fleet.Cluster) (*certsReport, error) {
-				one, err := flags.openGuest(c, p)
-				if err != nil {
-					return nil, err
-				}
-				defer one.close()
-				hosts := one.Certificates(ctx, one.Names())
-				return &certsReport{"muster/certificates/v1", c.Name, hosts, cluster.RotationOf(hosts)}, notRenewed(hosts, time.Now())
-			})
-			return reportAll(cmd.Context(), s, &flags, "certs", all, printFleetCerts, "")
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
 	return cmd
 }
 
+func (o *fleetCertsOptions) run(ctx context.Context, s streams, paths []string) error {
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "certificates", visits, func(ctx context.Context, c *cluster.Cluster) (*certsReport, error) {
+		hosts := c.Certificates(ctx, c.Names())
+		return &certsReport{Schema: "muster/certificates/v1", Cluster: c.Inventory.Cluster, Hosts: hosts, Rotation: cluster.RotationOf(hosts)}, notRenewed(hosts, time.Now())
+	})
+	if err != nil {
+		return err
+	}
+	return reportAll(ctx, s, &o.fleetFlags, "certs", all, printFleetCerts, "")
+}
+
 // printFleetCerts prints a row for each cluster.
-func printFleetCerts(out io.Writer, all []answer[certsReport]) error {
+func printFleetCerts(out io.Writer, all []fleet.Answer[certsReport]) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "FIRST TO EXPIRE", "IN", "FIRST CA IN", "LATE"})
 	now := time.Now()
 	for _, a := range all {
-		if a.value == nil {
+		if a.Value == nil {
 			t.AppendRow(table.Row{a.Name, "-", "-", "-", "-"})
 			continue
 		}
 		first, ca := table.Row{"-", "-"}, "-"
 		var end, endOfCA time.Time
 		late := 0
-		for _, h := range a.value.Hosts {
+		for _, h := range a.Value.Hosts {
 			late += len(h.Late(now))
 			for _, c := range h.Certificates {
 				switch {

@@ -12,68 +12,64 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/phases/preflight"
 )
 
-func newFleetCheckCommand(s streams) *cobra.Command {
-	var flags fleetFlags
-	var ignore []string
+type fleetCheckOptions struct {
+	fleetFlags
+	ignore []string
+}
+
+func newFleetCheckCommand() *cobra.Command {
+	var o fleetCheckOptions
 	cmd := &cobra.Command{
 		Use: "check [PATH...]", Short: "Check the inventories, and that their hosts are fit",
 		Long: "Reports all faults of the inventories, and clusters that share a name or a machine. The hosts of all others are checked as `muster check` does it.\n\n" +
 			"The exit code is 2 if a host is not fit, and 3 if an inventory has faults.",
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.clusters(paths)
-			if err = errors.Join(err, known(ignore)); err != nil {
-				return err
-			}
-			p := newFleetProgress(cmd.Context(), s, "check", len(clusters))
-			all := askAll(cmd.Context(), &flags, clusters, p, func(ctx context.Context, c fleet.Cluster) (*checkJSON, error) {
-				one, err := flags.open(c, silent(), false, p)
-				if err != nil {
-					return nil, err
-				}
-				defer one.close()
-				return one.judge(ctx, ignore)
-			})
-			return reportAll(cmd.Context(), s, &flags, "check", all, printFleetCheck, "with hosts that are not fit")
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
-	cmd.Flags().StringSliceVar(&ignore, "ignore", nil, "checks whose errors only warn")
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
+	addIgnore(cmd, &o.ignore)
 	return cmd
 }
 
-// judge checks all hosts of a cluster. Errors that are findings are reported ones.
-func (s *session) judge(ctx context.Context, ignore []string) (*checkJSON, error) {
-	have, err := s.inspect(ctx, s.Names())
+func (o *fleetCheckOptions) run(ctx context.Context, s streams, paths []string) error {
+	if err := cluster.ValidateChecks(o.ignore); err != nil {
+		return err
+	}
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "check", reads, func(ctx context.Context, c *cluster.Cluster) (*checkJSON, error) {
+		have, findings, err := c.Check(ctx, nil, o.ignore...)
+		if err != nil {
+			return nil, err
+		}
+		err = have.Unreachable(c.Names()...)
+		if n := preflight.Errors(findings); n > 0 {
+			err = errors.Join(err, reported(&preflightError{errors: n}))
+		}
+		return new(newCheckJSON(len(have.Facts), findings)), err
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	findings := s.Findings(have, s.Names(), ignore)
-	report := newCheckJSON(len(have.Facts), findings)
-	err = have.Unreachable(s.Names()...)
-	if n := preflight.Errors(findings); n > 0 {
-		err = errors.Join(err, reportedError{&preflightError{errors: n}})
-	}
-	return &report, err
+	return reportAll(ctx, s, &o.fleetFlags, "check", all, printFleetCheck, "with hosts that are not fit")
 }
 
 // printFleetCheck prints a row for each cluster, and below them the findings of all.
-func printFleetCheck(out io.Writer, all []answer[checkJSON]) error {
+func printFleetCheck(out io.Writer, all []fleet.Answer[checkJSON]) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "HOSTS", "ERRORS", "WARNINGS"})
 	var findings []preflight.Finding
 	for _, a := range all {
-		if a.value == nil {
+		if a.Value == nil {
 			t.AppendRow(table.Row{a.Name, "-", "-", "-"})
 			continue
 		}
-		errors := preflight.Errors(a.value.Findings)
-		t.AppendRow(table.Row{a.Name, fmt.Sprintf("%d of %d", a.value.Hosts, len(a.Inventory.Hosts)), fmt.Sprint(errors), fmt.Sprint(len(a.value.Findings) - errors)})
-		findings = append(findings, ofCluster(a.Name, a.value.Findings)...)
+		errors := preflight.Errors(a.Value.Findings)
+		t.AppendRow(table.Row{a.Name, fmt.Sprintf("%d of %d", a.Value.Hosts, len(a.Inventory.Hosts)), fmt.Sprint(errors), fmt.Sprint(len(a.Value.Findings) - errors)})
+		findings = append(findings, ofCluster(a.Name, a.Value.Findings)...)
 	}
 	t.Render()
 	if len(findings) == 0 {

@@ -7,12 +7,23 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 // reportedError is an error of a cluster that the report of a command has already.
 type reportedError struct{ error }
 
 func (e reportedError) Unwrap() error { return e.error }
+
+// reported returns a reportedError, or nil for nil.
+func reported(err error) error {
+	if err == nil {
+		return nil
+	}
+	return reportedError{err}
+}
 
 // clusterError is an error of some clusters.
 type clusterError struct {
@@ -37,20 +48,20 @@ func (e *fleetError) ExitCode() int { return e.code }
 
 // fleetErrors returns the errors of clusters, or nil. Those that are reported are counted only; which is what
 // is wrong with their clusters.
-func fleetErrors[T any](all []answer[T], which string) error {
+func fleetErrors[T any](all []fleet.Answer[T], which string) error {
 	var together fleetErrorList
 	reported := 0
 	for _, a := range all {
-		if a.err == nil {
+		if a.Err == nil {
 			continue
 		}
-		if is[reportedError](a.err) {
+		if errtree.Has[reportedError](a.Err) {
 			reported++
 		}
-		together.add(a.Name, a.err, a.Err != nil)
+		together.add(a.Name, a.Err, a.Cluster.Err != nil)
 	}
 	if reported > 0 {
-		together.errs = append(together.errs, fmt.Errorf("%s: %d of %s", which, reported, plural(len(all), "cluster")))
+		together.errs = append(together.errs, fmt.Errorf("%s: %d of %s", which, reported, prose.Plural(len(all), "cluster")))
 	}
 	return together.error()
 }
@@ -64,8 +75,8 @@ type fleetErrorList struct {
 // add adds an error of a cluster. That of an inventory file has its path already.
 func (l *fleetErrorList) add(name string, err error, ofFile bool) {
 	l.codes = append(l.codes, exitCode(err))
-	for _, e := range flatten(err) {
-		if is[reportedError](e) {
+	for _, e := range errtree.Flatten(err) {
+		if errtree.Has[reportedError](e) {
 			continue
 		}
 		if ofFile {

@@ -12,25 +12,27 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 )
 
-// execFlags are those of `muster fleet exec`.
-type execFlags struct {
+// fleetExecOptions are those of `muster fleet exec`.
+type fleetExecOptions struct {
 	fleetFlags
 	roles, hosts []string
 	stdin        bool
 	input        []byte
 	command      []string
+	set          *pflag.FlagSet
 }
 
-func newFleetExecCommand(s streams) *cobra.Command {
-	var flags execFlags
+func newFleetExecCommand() *cobra.Command {
+	var o fleetExecOptions
 	cmd := &cobra.Command{
 		Use: "exec [PATH...] -- COMMAND...", Short: "Run a command on the hosts of clusters",
 		Long: "Runs a command as root on all hosts of the clusters, or on some, at the same time. Each line of its output begins with the cluster and the host.\n\n" +
@@ -40,31 +42,34 @@ func newFleetExecCommand(s streams) *cobra.Command {
 		Example: "  muster fleet exec clusters/ --role control-plane -- df -h /var/lib/etcd\n" +
 			"  muster fleet exec clusters/ --stdin -- sh -c 'cat > /etc/token' < token",
 		SuggestFor: []string{"run", "ssh"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			dash := cmd.ArgsLenAtDash()
-			if dash < 0 || dash == len(args) {
-				return errors.New("there is no command: write it after --, as in `muster fleet exec clusters/ -- uptime`")
-			}
-			flags.command = args[dash:]
-			clusters, err := flags.check(s, args[:dash])
-			if err != nil {
-				return err
-			}
-			return flags.exec(cmd.Context(), s, clusters)
-		},
+		RunE:       runE(o.run),
 	}
-	flags.add(cmd)
-	cmd.Flags().StringSliceVar(&flags.roles, "role", nil, "only hosts with one of these `roles`: control-plane, etcd, worker")
-	cmd.Flags().StringSliceVar(&flags.hosts, "host", nil, "only `hosts` with one of these names")
-	cmd.Flags().BoolVar(&flags.stdin, "stdin", false, "pass the standard input to the command on each host")
+	o.set = cmd.Flags()
+	o.add(cmd)
+	cmd.Flags().StringSliceVar(&o.roles, "role", nil, "only hosts with one of these `roles`: control-plane, etcd, worker")
+	cmd.Flags().StringSliceVar(&o.hosts, "host", nil, "only `hosts` with one of these names")
+	cmd.Flags().BoolVar(&o.stdin, "stdin", false, "pass the standard input to the command on each host")
 	return cmd
+}
+
+func (o *fleetExecOptions) run(ctx context.Context, s streams, args []string) error {
+	dash := o.set.ArgsLenAtDash()
+	if dash < 0 || dash == len(args) {
+		return errors.New("there is no command: write it after --, as in `muster fleet exec clusters/ -- uptime`")
+	}
+	o.command = args[dash:]
+	clusters, err := o.check(s, args[:dash])
+	if err != nil {
+		return err
+	}
+	return o.exec(ctx, s, clusters)
 }
 
 // maxInput is how much input the command may have, in bytes: all hosts get it from memory.
 const maxInput = 16 << 20
 
 // check returns the clusters, and reads the input.
-func (f *execFlags) check(s streams, paths []string) ([]fleet.Cluster, error) {
+func (f *fleetExecOptions) check(s streams, paths []string) ([]fleet.Cluster, error) {
 	clusters, err := f.clusters(paths)
 	for _, role := range f.roles {
 		if !slices.Contains([]inventory.Role{inventory.ControlPlane, inventory.Etcd, inventory.Worker}, inventory.Role(role)) {
@@ -94,7 +99,7 @@ func (f *execFlags) check(s streams, paths []string) ([]fleet.Cluster, error) {
 }
 
 // chosen returns the hosts of a cluster that the command is for.
-func (f *execFlags) chosen(c fleet.Cluster) []string {
+func (f *fleetExecOptions) chosen(c fleet.Cluster) []string {
 	var names []string
 	for _, h := range c.Inventory.Hosts {
 		role := len(f.roles) == 0 || slices.ContainsFunc(f.roles, func(role string) bool { return h.Has(inventory.Role(role)) })
@@ -119,42 +124,39 @@ type hostExecJSON struct {
 }
 
 // exec runs the command, and prints its output.
-func (f *execFlags) exec(ctx context.Context, s streams, clusters []fleet.Cluster) error {
+func (f *fleetExecOptions) exec(ctx context.Context, s streams, clusters []fleet.Cluster) error {
 	// No view: it would be among the lines of the output.
-	p := newFleetProgress(ctx, streams{err: struct{ io.Writer }{s.err}}, "exec", len(clusters))
-	all := askAll(ctx, &f.fleetFlags, clusters, p, func(ctx context.Context, c fleet.Cluster) (*execJSON, error) {
-		noBundle := func(inventory.Inventory, string) (*bundle.Bundle, error) { return nil, nil }
-		one, err := f.openWith(c, silent(), false, p, noBundle)
-		if err != nil {
-			return nil, err
-		}
-		defer one.close()
-		return f.execIn(ctx, s, one), nil
-	})
+	opened, p, err := f.open(ctx, streams{err: struct{ io.Writer }{s.err}}, clusters, "exec", reads)
+	if err != nil {
+		return err
+	}
+	opened.Options.Need = cluster.NeedNothing
+	all := fleet.Ask(ctx, opened, func(ctx context.Context, c *cluster.Cluster) (*execJSON, error) { return f.execIn(ctx, s, c), nil })
+	p.close()
 	if ctx.Err() != nil {
 		return &interruptedError{"the command may still run on hosts where it has not ended"}
 	}
 	var failed fleetErrorList
 	for i, a := range all {
-		if a.value == nil {
-			failed.add(a.Name, a.err, a.Err != nil)
+		if a.Value == nil {
+			failed.add(a.Name, a.Err, a.Cluster.Err != nil)
 			continue
 		}
-		for _, h := range a.value.Hosts {
+		for _, h := range a.Value.Hosts {
 			if h.err != nil {
 				failed.add(a.Name+"/"+h.Host, h.err, false)
-				all[i].err = errors.Join(all[i].err, &pool.HostError{Host: h.Host, Err: h.err})
+				all[i].Err = errors.Join(all[i].Err, &pool.HostError{Host: h.Host, Err: h.err})
 			}
 		}
 	}
-	if f.output == "json" {
-		return errors.Join(printAnswers(s.out, "exec", all), failed.error())
+	if f.output.structured() {
+		return errors.Join(printAnswers(s.out, f.output, "exec", all), failed.error())
 	}
 	return failed.error()
 }
 
 // execIn runs the command on hosts of one cluster.
-func (f *execFlags) execIn(ctx context.Context, s streams, one *session) *execJSON {
+func (f *fleetExecOptions) execIn(ctx context.Context, s streams, one *cluster.Cluster) *execJSON {
 	names := f.chosen(fleet.Cluster{Inventory: one.Inventory})
 	result := &execJSON{Hosts: make([]hostExecJSON, len(names))}
 	for i, name := range names {
@@ -162,7 +164,7 @@ func (f *execFlags) execIn(ctx context.Context, s streams, one *session) *execJS
 	}
 	fleet.Each(ctx, len(names), pool.DefaultAtOnce, func(i int) {
 		h := &result.Hosts[i]
-		if f.output == "json" {
+		if f.output.structured() {
 			var kept beginning
 			h.err = one.Exec(ctx, h.Host, f.input, &kept, f.command...)
 			h.Output = string(kept.text)

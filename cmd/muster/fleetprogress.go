@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 // fleetProgress shows which clusters a command is at.
@@ -45,6 +49,41 @@ func (p *fleetProgress) asking(ask func(context.Context, string) ([]byte, error)
 		defer p.resume(p.state)
 		return ask(ctx, question)
 	}
+}
+
+// logf writes a line that stays.
+func (p *fleetProgress) logf(format string, args ...any) { p.line(fmt.Sprintf(format, args...)) }
+
+// follow is a fleet.Fleet.Follow for clusters that are not changed.
+func (p *fleetProgress) follow(c fleet.Cluster, a fleet.Activity, work func(func(cluster.Event)) error) error {
+	w := p.begin(c.Name)
+	defer p.leave(w)
+	if a == fleet.Testing {
+		p.update(w, "is tested", nil)
+	}
+	err := work(func(e cluster.Event) {
+		if e.Kind == cluster.EventProgress {
+			p.update(w, e.Text, nil)
+		}
+	})
+	if a == fleet.Asking {
+		p.ended(err == nil)
+	}
+	return err
+}
+
+// followChange is follow for a cluster that is changed, and has a log of its own.
+func (p *fleetProgress) followChange(c fleet.Cluster, log *reporter, work func(func(cluster.Event)) error) error {
+	w := p.begin(c.Name)
+	defer p.leave(w)
+	return work(func(e cluster.Event) {
+		switch log.event(e); e.Kind {
+		case cluster.EventRunStarted:
+			p.update(w, "", log.run.Load())
+		case cluster.EventKeyCreated:
+			p.line(e.Text)
+		}
+	})
 }
 
 // does sets what the command does now.
@@ -131,7 +170,7 @@ func (f *fleetState) view(now time.Time, width, height int) []string {
 }
 
 func (f *fleetState) summary(now time.Time) string {
-	line := fmt.Sprintf("%s: %d of %s done", f.doing, f.ended-f.failed, plural(f.all, "cluster"))
+	line := fmt.Sprintf("%s: %d of %s done", f.doing, f.ended-f.failed, prose.Plural(f.all, "cluster"))
 	if f.failed > 0 {
 		line += fmt.Sprintf(", %d failed", f.failed)
 	}

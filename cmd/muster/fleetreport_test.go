@@ -31,8 +31,8 @@ func member(name string) fleet.Cluster {
 	}
 }
 
-func answered[T any](name string, value T, err error) answer[T] {
-	return answer[T]{Cluster: member(name), value: &value, err: err}
+func answered[T any](name string, value T, err error) fleet.Answer[T] {
+	return fleet.Answer[T]{Cluster: member(name), Value: &value, Err: err}
 }
 
 // The tables of commands for several clusters fit a terminal of the usual width.
@@ -47,12 +47,12 @@ func TestFleetReports(t *testing.T) {
 	certificate := func(name string, keeper renewal.Keeper, days int) renewal.Certificate {
 		return renewal.Certificate{Path: "/etc/kubernetes/pki/" + name + ".crt", Keeper: keeper, From: now.Add(-300 * 24 * time.Hour), Until: now.Add(time.Duration(days)*24*time.Hour + time.Hour)}
 	}
-	unreached := answer[clusterPlan]{Cluster: member("rome"), err: &ssh.UnreachableError{}}
-	plans := []answer[clusterPlan]{
-		answered("berlin-edge-0017", clusterPlan{version: "1.36.8 to 1.37.3", planJSON: planJSON{
-			Tasks: []plannedTask{{Task: "a", Changes: []string{"x", "y"}}, {Task: "b", Changes: []string{"z"}}}, Restarts: []string{"cp-1", "w-1"}, Drains: []string{"w-1"},
-		}, loses: "w-1 loses a role: its pods move to other nodes, then it leaves the cluster and joins again"}, nil),
-		answered("paris", clusterPlan{version: "1.37.3", findings: findings()[:1]}, nil), unreached,
+	unreached := fleet.Answer[fleet.Preview]{Cluster: member("rome"), Err: &ssh.UnreachableError{}}
+	plans := []fleet.Answer[fleet.Preview]{
+		answered("berlin-edge-0017", fleet.Preview{Version: "1.36.8 to 1.37.3", Summary: cluster.Summary{
+			Tasks: []cluster.PlannedTask{{Task: "a", Changes: []string{"x", "y"}}, {Task: "b", Changes: []string{"z"}}}, Restarts: []string{"cp-1", "w-1"}, Drains: []string{"w-1"},
+		}, Reinstalls: "w-1 loses a role: its pods move to other nodes, then it leaves the cluster and joins again"}, nil),
+		answered("paris", fleet.Preview{Version: "1.37.3"}, &cluster.UnfitError{Findings: findings()[:1]}), unreached,
 	}
 	outcome := fleet.Outcome{Results: []fleet.Result{
 		{Cluster: member("berlin-edge-0017"), Wave: "canary", State: fleet.Done, Changed: 12, Took: 74 * time.Second},
@@ -61,14 +61,14 @@ func TestFleetReports(t *testing.T) {
 	}}
 	for name, print := range map[string]func(io.Writer) error{
 		"status": func(out io.Writer) error {
-			return printFleetStatus(out, []answer[cluster.Status]{
+			return printFleetStatus(out, []fleet.Answer[cluster.Status]{
 				answered("berlin-edge-0017", cluster.Status{Healthy: true, Hosts: []cluster.Host{well, well}, Survival: &cluster.Survival{Survives: true, ControlPlanes: 3}, Backup: backup}, nil),
 				answered("paris", cluster.Status{Hosts: []cluster.Host{well, down}, Survival: &cluster.Survival{ControlPlanes: 1}}, nil),
-				{Cluster: member("rome"), err: errors.New("no bundle")},
+				{Cluster: member("rome"), Err: errors.New("no bundle")},
 			})
 		},
 		"check": func(out io.Writer) error {
-			return printFleetCheck(out, []answer[checkJSON]{answered("berlin-edge-0017", newCheckJSON(2, nil), nil), answered("paris", newCheckJSON(1, findings()), nil)})
+			return printFleetCheck(out, []fleet.Answer[checkJSON]{answered("berlin-edge-0017", newCheckJSON(2, nil), nil), answered("paris", newCheckJSON(1, findings()), nil)})
 		},
 		"plan": func(out io.Writer) error { return printPlans(out, plans, nil) },
 		"waves": func(out io.Writer) error {
@@ -76,7 +76,7 @@ func TestFleetReports(t *testing.T) {
 		},
 		"apply": func(out io.Writer) error { return printOutcome(out, outcome) },
 		"certs": func(out io.Writer) error {
-			return printFleetCerts(out, []answer[certsReport]{answered("berlin-edge-0017", certsReport{Hosts: []cluster.HostCertificates{
+			return printFleetCerts(out, []fleet.Answer[certsReport]{answered("berlin-edge-0017", certsReport{Hosts: []cluster.HostCertificates{
 				{Host: "cp-1", Report: renewal.Report{Certificates: []renewal.Certificate{certificate("ca", renewal.None, 3000), certificate("apiserver", renewal.Muster, 100)}}},
 				{Host: "w-1", Report: renewal.Report{Certificates: []renewal.Certificate{certificate("node-client", renewal.Muster, 3)}}},
 			}}, nil), {Cluster: member("rome")}})
@@ -89,8 +89,9 @@ func TestFleetReports(t *testing.T) {
 		golden.Equal(t, "fleet-"+name+".golden", out.Bytes())
 		fits(t, out.String())
 	}
+	plans[1].Err = nil
 	var out bytes.Buffer
-	if err := errors.Join(printAnswers(&out, "plan", plans), printJSON(&out, (&fleetRun{logs: "nowhere", waves: make([]fleet.Wave, 3)}).json(outcome))); err != nil {
+	if err := errors.Join(printAnswers(&out, "json", "plan", plans), encode(&out, "json", (&fleetRun{logs: "nowhere", Proposal: fleet.Proposal{Waves: make([]fleet.Wave, 3)}}).json(outcome))); err != nil {
 		t.Fatal(err)
 	}
 	golden.Equal(t, "fleet.json.golden", out.Bytes())
@@ -99,14 +100,14 @@ func TestFleetReports(t *testing.T) {
 // The same error of several clusters is printed once, and the exit code is the first one of the table.
 func TestFleetErrors(t *testing.T) {
 	none := errors.New("no bundle of Kubernetes 1.37.3")
-	all := []answer[checkJSON]{
-		{Cluster: member("a"), err: none}, {Cluster: member("b"), err: none}, {Cluster: member("c")},
-		{Cluster: member("d"), err: errors.Join(&plan.Error{Host: "w-1", Phase: "etcd", Cause: errors.New("no room")}, none)},
-		{Cluster: member("e"), err: reportedError{&preflightError{errors: 2}}},
+	all := []fleet.Answer[checkJSON]{
+		{Cluster: member("a"), Err: none}, {Cluster: member("b"), Err: none}, {Cluster: member("c")},
+		{Cluster: member("d"), Err: errors.Join(&plan.Error{Host: "w-1", Phase: "etcd", Cause: errors.New("no room")}, none)},
+		{Cluster: member("e"), Err: reportedError{&preflightError{errors: 2}}},
 	}
 	broken := member("f")
 	broken.Err = inventory.Faults{{Problem: "no hosts"}}
-	all = append(all, answer[checkJSON]{Cluster: broken, err: broken.Err})
+	all = append(all, fleet.Answer[checkJSON]{Cluster: broken, Err: broken.Err})
 	err := fleetErrors(all, "not fit")
 	want := "a, b, d: no bundle of Kubernetes 1.37.3\nd: w-1: etcd: no room\ninventory: 1 fault\n  no hosts\nnot fit: 1 of 6 clusters"
 	if err == nil || err.Error() != want || exitCode(err) != exitPreflight {

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,119 +17,64 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 )
 
-// fleetRun is a run of `muster fleet apply`: the fleet.Work and the fleet.Events of its rollout.
+// fleetRun is a run of `muster fleet apply`, and the fleet.Events of its rollout.
 type fleetRun struct {
 	streams
-	flags    *fleetApplyFlags
-	waves    []fleet.Wave
-	plans    map[string]answer[clusterPlan] // by file
-	logs     string                         // directory; empty if nothing changes
+	flags *fleetApplyOptions
+	fleet.Proposal
+	logs     string // directory; empty if nothing changes
 	progress *fleetProgress
-}
-
-// Pending reports whether a cluster is not known to be as its inventory says.
-func (r *fleetRun) Pending(c fleet.Cluster) bool {
-	p := r.plans[c.File]
-	return p.err != nil || p.value.changes() > 0
 }
 
 // rollout executes the waves, and reports how far each cluster is.
 func (r *fleetRun) rollout(ctx context.Context) error {
-	clusters := 0
-	for _, w := range r.waves {
-		clusters += len(w.Clusters)
+	var clusters []fleet.Cluster
+	for _, w := range r.Waves {
+		clusters = append(clusters, w.Clusters...)
 	}
-	r.progress = newFleetProgress(ctx, r.streams, "", clusters)
-	rollout := fleet.Rollout{
-		Waves: r.waves, AtOnce: r.flags.parallel, HealthTimeout: healthTime, Settle: r.flags.settle, Work: r, Events: r,
+	f, p, err := r.flags.open(ctx, r.streams, clusters, "", changes)
+	if err != nil {
+		return err
 	}
-	out := rollout.Run(ctx)
+	r.progress, f.Options.Confirm = p, r.confirm
+	f.Follow = func(c fleet.Cluster, a fleet.Activity, work func(func(cluster.Event)) error) error {
+		if a == fleet.Changing {
+			return r.logged(ctx, c, work)
+		}
+		return p.follow(c, a, work)
+	}
+	out := f.Apply(ctx, r.Proposal, r.flags.settle, r)
 	r.progress.close()
-	if r.flags.output == "json" {
-		return errors.Join(printJSON(r.out, r.json(out)), r.errors(ctx, out))
+	if r.flags.output.structured() {
+		return errors.Join(encode(r.out, r.flags.output, r.json(out)), r.errors(ctx, out))
 	}
 	return errors.Join(printOutcome(r.out, out), r.errors(ctx, out))
 }
 
-// Change makes a cluster as its inventory says, with a log of its own.
-func (r *fleetRun) Change(ctx context.Context, c fleet.Cluster) (changed int, err error) {
+// confirm answers a question that the proposal has not shown.
+func (r *fleetRun) confirm(_ context.Context, q cluster.Question) error {
+	if r.flags.yes || q.Optional {
+		return nil
+	}
+	return fmt.Errorf("not confirmed: %s Run the same command again to review it", q.Text)
+}
+
+// logged does the work on a cluster with a log of its own.
+func (r *fleetRun) logged(ctx context.Context, c fleet.Cluster, work func(func(cluster.Event)) error) error {
 	file, err := os.OpenFile(r.log(c), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return 0, fmt.Errorf("write the log of the cluster: %w", err)
+		return fmt.Errorf("write the log of the cluster: %w", err)
 	}
-	log := screen.New(file)
-	defer func() { err = errors.Join(err, log.Flush(), file.Close()) }()
-	s := streams{strings.NewReader(""), log, log}
-	one, err := r.flags.open(c, s, true, r.progress)
-	if err != nil {
-		return 0, err
+	text := screen.New(file)
+	log := newReporter(ctx, streams{out: text, err: text}, "")
+	if err = log.explain(r.progress.followChange(c, log, work)); err != nil {
+		printError(log.streams, err)
 	}
-	defer one.close()
-	work := r.progress.begin(c.Name)
-	defer r.progress.leave(work)
-	var runs []*runProgress // two, if etcd is upgraded
-	one.follow = func(p *runProgress) {
-		runs = append(runs, p)
-		r.progress.update(work, "", p)
-	}
-	// The person has agreed to what the plan has shown. A host that would lose a role since then needs a new question.
-	p := r.plans[c.File]
-	agreed := r.flags.yes || p.value != nil && p.value.loses != ""
-	flags := runFlags{clusterFlags: clusterFlags{ignore: r.flags.goal.Ignore}, output: "text", yes: agreed}
-	if err = one.converge(ctx, nil, r.flags.goal, flags); err != nil {
-		printError(s, err)
-	}
-	for _, run := range runs {
-		run.mu.Lock()
-		changed += run.state.changed()
-		run.mu.Unlock()
-	}
-	return changed, err
-}
-
-// Check waits until a cluster is healthy, as `muster status` judges it.
-func (r *fleetRun) Check(ctx context.Context, c fleet.Cluster, timeout time.Duration) error {
-	one, err := r.flags.openGuest(c, r.progress)
-	if err != nil {
-		return err
-	}
-	defer one.close()
-	work := r.progress.begin(c.Name)
-	defer r.progress.leave(work)
-	r.progress.update(work, "is tested", nil)
-	problems := func(ctx context.Context) (string, error) {
-		st, err := one.Status(ctx)
-		return firstProblems(st), err
-	}
-	var found string
-	if timeout == 0 {
-		found, err = problems(ctx)
-	} else {
-		err = poll.Within(ctx, timeout, func(waitsFor string) { r.progress.update(work, "is not healthy yet: "+waitsFor, nil) }, problems)
-	}
-	after := ""
-	var late *poll.TimeoutError
-	if errors.As(err, &late) {
-		found, after, err = late.WaitsFor, fmt.Sprintf(" after %s", timeout), nil
-	}
-	if err != nil || found == "" && late == nil {
-		return err
-	}
-	return fmt.Errorf("it is not healthy%s: %s: `muster status -f %s` has more", after, cmp.Or(found, "its hosts do not answer"), quoted(c.File))
-}
-
-// firstProblems returns what is wrong with a cluster on one line, or "".
-func firstProblems(st cluster.Status) string {
-	const most = 3
-	problems := st.Problems()
-	if more := len(problems) - most; more > 0 {
-		problems = append(problems[:most], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(problems, "; ")
+	return errors.Join(err, text.Flush(), file.Close())
 }
 
 // log returns the path of the log of a cluster.
@@ -138,7 +82,7 @@ func (r *fleetRun) log(c fleet.Cluster) string { return filepath.Join(r.logs, c.
 
 // Begins is explained at fleet.Events.
 func (r *fleetRun) Begins(n int, w fleet.Wave) {
-	name := fmt.Sprintf("wave %d of %d (%s)", n+1, len(r.waves), w.Name)
+	name := fmt.Sprintf("wave %d of %d (%s)", n+1, len(r.Waves), w.Name)
 	r.progress.does(name)
 	r.progress.line(name + ": " + cluster.ShortList(strings.Split(clusterNames(w.Clusters), ", ")))
 }
@@ -165,7 +109,7 @@ func (r *fleetRun) Settles(next fleet.Wave) {
 
 // errors returns why the rollout has stopped, or nil.
 func (r *fleetRun) errors(ctx context.Context, out fleet.Outcome) error {
-	if out.Stopped == len(r.waves) {
+	if out.Stopped == len(r.Waves) {
 		return nil
 	}
 	var all fleetErrorList
@@ -185,8 +129,8 @@ func (r *fleetRun) errors(ctx context.Context, out fleet.Outcome) error {
 
 // stoppedText returns where the rollout has stopped, and how far all clusters are that are not done.
 func (r *fleetRun) stoppedText(out fleet.Outcome) string {
-	lines := fmt.Sprintf("the rollout has stopped in wave %d of %d (%s): %d of %s done", out.Stopped+1, len(r.waves), r.waves[out.Stopped].Name,
-		len(out.In(fleet.Done)), plural(len(out.Results), "cluster"))
+	lines := fmt.Sprintf("the rollout has stopped in wave %d of %d (%s): %d of %s done", out.Stopped+1, len(r.Waves), r.Waves[out.Stopped].Name,
+		len(out.In(fleet.Done)), prose.Plural(len(out.Results), "cluster"))
 	for _, one := range out.In(fleet.Interrupted) {
 		lines += below(one.Cluster.Name + ": " + lastWord(one.Err))
 	}
@@ -204,7 +148,7 @@ func (r *fleetRun) stoppedText(out fleet.Outcome) string {
 }
 
 // below returns a text for the lines below another one.
-func below(line string) string { return "\n" + strings.TrimSuffix(wrap("  ", line), "\n") }
+func below(line string) string { return "\n" + strings.TrimSuffix(prose.Wrap("  ", line), "\n") }
 
 // hasLog reports whether a cluster was changed in this run.
 func (r *fleetRun) hasLog(c fleet.Cluster) bool {
@@ -253,8 +197,8 @@ type rolloutResultJSON struct {
 }
 
 func (r *fleetRun) json(out fleet.Outcome) rolloutJSON {
-	doc := rolloutJSON{Schema: "muster/fleet-apply/v1", Complete: out.Stopped == len(r.waves), Waves: []string{}, Clusters: []rolloutResultJSON{}}
-	for _, w := range r.waves {
+	doc := rolloutJSON{Schema: "muster/fleet-apply/v1", Complete: out.Stopped == len(r.Waves), Waves: []string{}, Clusters: []rolloutResultJSON{}}
+	for _, w := range r.Waves {
 		doc.Waves = append(doc.Waves, w.Name)
 	}
 	for _, one := range out.Results {

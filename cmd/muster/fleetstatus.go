@@ -16,52 +16,51 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newFleetStatusCommand(s streams) *cobra.Command {
-	var flags fleetFlags
+type fleetStatusOptions struct{ fleetFlags }
+
+func newFleetStatusCommand() *cobra.Command {
+	var o fleetStatusOptions
 	cmd := &cobra.Command{
 		Use: "status [PATH...]", Short: "Show which clusters are healthy",
 		Long: "Shows for each cluster what `muster status` finds out: whether it is healthy, how many of its hosts are, whether it would survive the loss of a control plane now, " +
 			"and how old its newest backup is.\n\n" +
 			"The exit code is 0 if all are healthy.",
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.clusters(paths)
-			if err != nil {
-				return err
-			}
-			p := newFleetProgress(cmd.Context(), s, "status", len(clusters))
-			all := askAll(cmd.Context(), &flags, clusters, p, func(ctx context.Context, c fleet.Cluster) (*cluster.Status, error) {
-				one, err := flags.openGuest(c, p)
-				if err != nil {
-					return nil, err
-				}
-				defer one.close()
-				st, err := one.Status(ctx)
-				if err == nil && !st.Healthy {
-					err = reportedError{errors.New("it is not healthy")}
-				}
-				return &st, err
-			})
-			return reportAll(cmd.Context(), s, &flags, "status", all, printFleetStatus, "not healthy")
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
 	return cmd
 }
 
+func (o *fleetStatusOptions) run(ctx context.Context, s streams, paths []string) error {
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "status", visits, func(ctx context.Context, c *cluster.Cluster) (*cluster.Status, error) {
+		st, err := c.Status(ctx)
+		if err == nil && !st.Healthy {
+			err = reported(errors.New("it is not healthy"))
+		}
+		return &st, err
+	})
+	if err != nil {
+		return err
+	}
+	return reportAll(ctx, s, &o.fleetFlags, "status", all, printFleetStatus, "not healthy")
+}
+
 // printFleetStatus prints a row for each cluster, and below them what is wrong.
-func printFleetStatus(out io.Writer, all []answer[cluster.Status]) error {
+func printFleetStatus(out io.Writer, all []fleet.Answer[cluster.Status]) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "HEALTHY", "HOSTS", "VERSION", "SURVIVES", "BACKUP"})
 	var below strings.Builder
 	for _, a := range all {
-		if a.value == nil {
+		if a.Value == nil {
 			t.AppendRow(table.Row{a.Name, "unknown", "-", "-", "-", "-"})
 			continue
 		}
-		st := *a.value
+		st := *a.Value
 		well := 0
 		for _, h := range st.Hosts {
 			if h.Well() {
@@ -78,20 +77,20 @@ func printFleetStatus(out io.Writer, all []answer[cluster.Status]) error {
 }
 
 // problemsText returns the first problems of a cluster, and the command that has them all.
-func problemsText(a answer[cluster.Status]) string {
+func problemsText(a fleet.Answer[cluster.Status]) string {
 	const most = 3
-	problems := a.value.Problems()
+	problems := a.Value.Problems()
 	if len(problems) == 0 {
 		return ""
 	}
 	lines := "\n" + a.Name + "\n"
 	for _, problem := range problems[:min(len(problems), most)] {
-		lines += wrap("  ", problem)
+		lines += prose.Wrap("  ", problem)
 	}
 	if more := len(problems) - most; more > 0 {
 		lines += fmt.Sprintf("  and %d more\n", more)
 	}
-	return lines + wrap("  ", "next: muster status -f "+quoted(a.File))
+	return lines + prose.Wrap("  ", "next: muster status -f "+cmdline.Quote(a.File))
 }
 
 // versionsOf returns the versions of a cluster's nodes.
@@ -126,5 +125,5 @@ func backupAge(st cluster.Status) string {
 	if st.Backup == nil {
 		return "-"
 	}
-	return ago(time.Since(st.Backup.Created))
+	return prose.Ago(time.Since(st.Backup.Created))
 }

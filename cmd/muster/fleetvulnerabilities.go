@@ -15,58 +15,55 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newFleetVulnerabilitiesCommand(s streams) *cobra.Command {
-	var flags fleetFlags
-	var database string
+type fleetVulnerabilitiesOptions struct {
+	fleetFlags
+	database string
+}
+
+func newFleetVulnerabilitiesCommand() *cobra.Command {
+	var o fleetVulnerabilitiesOptions
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [PATH...]", Short: "Show which clusters have known vulnerabilities",
 		Long: "Shows for each cluster how many known vulnerabilities its installed programs have, and how many of them `muster apply` removes with the present bundle. " +
 			"`muster vulnerabilities` describes those of a cluster.\n\n" +
 			"The exit code is 0 if there are none, and all hosts have listed their programs.",
-		RunE: func(cmd *cobra.Command, paths []string) error {
-			clusters, err := flags.clusters(paths)
-			if err != nil {
-				return err
-			}
-			p := newFleetProgress(cmd.Context(), s, "vulnerabilities", len(clusters))
-			all := askAll(cmd.Context(), &flags, clusters, p, func(ctx context.Context, c fleet.Cluster) (*cluster.Vulnerabilities, error) {
-				one, err := flags.openGuest(c, p)
-				if err != nil {
-					return nil, err
-				}
-				defer one.close()
-				v, err := one.Vulnerabilities(ctx, database, one.Names())
-				if err != nil {
-					return nil, err
-				}
-				if err := vulnerable(v); err != nil {
-					return &v, reportedError{err}
-				}
-				return &v, nil
-			})
-			return reportAll(cmd.Context(), s, &flags, "vulnerabilities", all, printFleetVulnerabilities, "vulnerable, or not known")
-		},
+		RunE: runE(o.run),
 	}
-	flags.add(cmd)
-	addBundle(cmd, &flags.bundle)
-	addDatabase(cmd, &database)
+	o.add(cmd)
+	addBundle(cmd, &o.bundle)
+	addDatabase(cmd, &o.database)
 	return cmd
 }
 
+func (o *fleetVulnerabilitiesOptions) run(ctx context.Context, s streams, paths []string) error {
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "vulnerabilities", visits, func(ctx context.Context, c *cluster.Cluster) (*cluster.Vulnerabilities, error) {
+		v, err := c.Vulnerabilities(ctx, o.database, c.Names())
+		if err != nil {
+			return nil, err
+		}
+		return &v, reported(vulnerable(v))
+	})
+	if err != nil {
+		return err
+	}
+	return reportAll(ctx, s, &o.fleetFlags, "vulnerabilities", all, printFleetVulnerabilities, "vulnerable, or not known")
+}
+
 // printFleetVulnerabilities prints a row for each cluster, and then the clusters of each vulnerability.
-func printFleetVulnerabilities(out io.Writer, all []answer[cluster.Vulnerabilities]) error {
+func printFleetVulnerabilities(out io.Writer, all []fleet.Answer[cluster.Vulnerabilities]) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "VULNERABILITIES", "REMOVED BY APPLY", "UNKNOWN HOSTS"})
 	clusters := make(map[string][]string) // by vulnerability
 	for _, a := range all {
-		if a.value == nil {
+		if a.Value == nil {
 			t.AppendRow(table.Row{a.Name, "-", "-", "-"})
 			continue
 		}
 		found, stay := make(map[string]bool), make(map[string]bool)
-		for _, v := range a.value.Found {
+		for _, v := range a.Value.Found {
 			if !found[v.ID] {
 				title := v.ID + " (" + v.Summary + ")"
 				found[v.ID], clusters[title] = true, append(clusters[title], a.Name)
@@ -75,12 +72,12 @@ func printFleetVulnerabilities(out io.Writer, all []answer[cluster.Vulnerabiliti
 				stay[v.ID] = true
 			}
 		}
-		t.AppendRow(table.Row{a.Name, fmt.Sprint(len(found)), fmt.Sprint(len(found) - len(stay)), fmt.Sprint(len(a.value.Unknown))})
+		t.AppendRow(table.Row{a.Name, fmt.Sprint(len(found)), fmt.Sprint(len(found) - len(stay)), fmt.Sprint(len(a.Value.Unknown))})
 	}
 	t.Render()
 	text := ""
 	for _, title := range slices.Sorted(maps.Keys(clusters)) {
-		text += wrap("", title+": "+strings.Join(clusters[title], ", "))
+		text += prose.Wrap("", title+": "+strings.Join(clusters[title], ", "))
 	}
 	if text == "" {
 		return nil

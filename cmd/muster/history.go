@@ -15,7 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/pool"
 )
@@ -59,9 +61,10 @@ type historyJSON struct {
 	LeftOut []string      `json:"leftOut"` // hosts whose records could not be read
 }
 
-func newHistoryCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type historyOptions struct{ clusterFlags }
+
+func newHistoryCommand() *cobra.Command {
+	var o historyOptions
 	cmd := &cobra.Command{
 		Use:   "history [RUN]",
 		Short: "List who changed the cluster when, or show what one run did",
@@ -69,37 +72,33 @@ func newHistoryCommand(s streams) *cobra.Command {
 			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then, or 4 if none answers.",
 		SuggestFor: []string{"audit", "log", "runs"},
 		Args:       cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := flags.openWith(s, false, "", flags.openAnyBundle)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			c.Pool.Guest = true
-			return c.history(cmd.Context(), strings.Join(args, ""), output)
-		},
+		RunE:       o.runE(browses, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
 	return cmd
 }
 
-// history prints all runs, or the one with the given ID.
-func (s *session) history(ctx context.Context, id, output string) error {
-	runs, unread := s.records(ctx, id)
+func (o *historyOptions) run(ctx context.Context, c *session, args []string) error {
+	return showHistory(ctx, c, strings.Join(args, ""), o.output)
+}
+
+// showHistory prints all runs, or the one with the given ID.
+func showHistory(ctx context.Context, c *session, id string, output format) error {
+	runs, unread := readRecords(ctx, c, id)
 	report := historyJSON{Schema: "muster/history/v1", Runs: runs, LeftOut: []string{}}
-	for _, e := range flatten(unread) {
+	for _, e := range errtree.Flatten(unread) {
 		if failed := new(pool.HostError); errors.As(e, &failed) {
 			report.LeftOut = append(report.LeftOut, failed.Host)
 		}
 	}
-	if len(report.LeftOut) == len(s.Names()) || ctx.Err() != nil {
+	if len(report.LeftOut) == len(c.Names()) || ctx.Err() != nil {
 		return unread
 	}
 	var partial error
 	if unread != nil {
-		for _, e := range flatten(unread) {
-			s.warn(e.Error())
+		for _, e := range errtree.Flatten(unread) {
+			c.warn(e.Error())
 		}
 		partial = &unreadError{report.LeftOut}
 	}
@@ -110,19 +109,18 @@ func (s *session) history(ctx context.Context, id, output string) error {
 		}
 		text = printRun
 	}
-	return errors.Join(printAs(s.out, output, report, text), partial)
+	return errors.Join(printAs(c.out, output, report, text), partial)
 }
 
-func (s *session) records(ctx context.Context, id string) ([]history.Run, error) {
-	defer s.logPending()()
+func readRecords(ctx context.Context, c *session, id string) ([]history.Run, error) {
 	if id == "last" {
-		runs, err := s.History(ctx)
+		runs, err := c.History(ctx)
 		if len(runs) == 0 {
 			return runs, err
 		}
 		id = runs[0].ID
 	}
-	return s.Record(ctx, id)
+	return c.Record(ctx, id)
 }
 
 // unreadError names hosts whose records are missing.
@@ -151,7 +149,7 @@ func printRuns(out io.Writer, h historyJSON) error {
 func describeRun(r history.Run) string {
 	changes := "no change"
 	if r.Changed > 0 {
-		changes = plural(r.Changed, "change") + " on " + cluster.ShortList(r.Hosts)
+		changes = prose.Plural(r.Changed, "change") + " on " + cluster.ShortList(r.Hosts)
 	}
 	took := time.Duration(r.Seconds * float64(time.Second)).Round(100 * time.Millisecond)
 	return fmt.Sprintf("%s  %-10s  %s\n  %s by %s, %s: %s", r.ID, r.Outcome, r.Command, r.Begun.UTC().Format("2006-01-02 15:04"), r.Operator, took, changes)

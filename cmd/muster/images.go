@@ -16,32 +16,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/images"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/inventory"
 )
 
-func newImagesCommand(s streams) *cobra.Command {
+func newImagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "images", Short: "Push images into the cluster's own registry, and list them",
 		Long:       "The add-on registry keeps images in the cluster, for nodes that reach no other registry. A pod uses them by their own names, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
 		SuggestFor: []string{"image", "registry"},
 	}
-	cmd.AddCommand(newImagesPushCommand(s), newImagesListCommand(s), newImagesRemoveCommand(s))
+	cmd.AddCommand(newImagesPushCommand(), newImagesListCommand(), newImagesRemoveCommand())
 	return cmd
-}
-
-// useRegistry calls do with the registry of the cluster.
-func useRegistry(ctx context.Context, s streams, flags clusterFlags, do func(images.Registry) error) error {
-	c, err := flags.open(s, false)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	r, err := c.Images(ctx)
-	if err != nil {
-		return err
-	}
-	return do(r)
 }
 
 // pushFlags are those of `muster images push`.
@@ -51,34 +38,42 @@ type pushFlags struct {
 	platforms []string
 }
 
-func newImagesPushCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var push pushFlags
+type imagesPushOptions struct {
+	clusterFlags
+	push pushFlags
+}
+
+func newImagesPushCommand() *cobra.Command {
+	var o imagesPushOptions
 	cmd := &cobra.Command{
 		Use: "push FILE|IMAGE...", Short: "Push images from files, or from other registries",
 		Long: "A FILE is what `docker save`, `podman save` or `docker buildx build --output type=oci` has written, a directory with an OCI layout, or - for standard input: " +
 			"`docker save shop/web:1 | muster images push -`. An IMAGE, such as nginx:1.29, is copied from its registry, with the login of `docker login`.\n\n" +
 			"The connection to the cluster is that of SSH. Layers that the registry has are left out, so that the same command continues after an interruption.",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if push.name != "" && len(args) > 1 {
-				return fmt.Errorf("--name is for one image, and there are %d arguments", len(args))
-			}
-			return useRegistry(cmd.Context(), s, flags, func(r images.Registry) error {
-				for _, arg := range args {
-					if err := push.push(cmd.Context(), s, r, arg); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
-	cmd.Flags().StringVar(&push.name, "name", "", "name in the cluster, such as shop/web:1 (default: its own)")
-	cmd.Flags().BoolVar(&push.replace, "replace", false, "replace an image that has the same name and another content")
-	cmd.Flags().StringSliceVar(&push.platforms, "platform", nil, "of an IMAGE copy only these platforms, such as linux/amd64 (default: all)")
+	o.add(cmd)
+	cmd.Flags().StringVar(&o.push.name, "name", "", "name in the cluster, such as shop/web:1 (default: its own)")
+	cmd.Flags().BoolVar(&o.push.replace, "replace", false, "replace an image that has the same name and another content")
+	cmd.Flags().StringSliceVar(&o.push.platforms, "platform", nil, "of an IMAGE copy only these platforms, such as linux/amd64 (default: all)")
 	return cmd
+}
+
+func (o *imagesPushOptions) run(ctx context.Context, c *session, args []string) error {
+	if o.push.name != "" && len(args) > 1 {
+		return fmt.Errorf("--name is for one image, and there are %d arguments", len(args))
+	}
+	r, err := c.Images(ctx)
+	if err != nil {
+		return err
+	}
+	for _, arg := range args {
+		if err := o.push.push(ctx, c.streams, r, arg); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // push pushes all images of a file, or one of a registry.
@@ -138,7 +133,7 @@ func (p pushFlags) pushOne(ctx context.Context, s streams, to images.Registry, i
 			if all.Load() == 0 {
 				return []string{name + ": reading the image"}
 			}
-			return []string{fmt.Sprintf("%s: %s of %s", name, bytesText(done.Load()), bytesText(all.Load()))}
+			return []string{fmt.Sprintf("%s: %s of %s", name, prose.Bytes(done.Load()), prose.Bytes(all.Load()))}
 		})
 	}
 	pushed, err := to.Push(ctx, i, p.replace, func(d, a int64) { done.Store(d); all.Store(a) })
@@ -148,30 +143,35 @@ func (p pushFlags) pushOne(ctx context.Context, s streams, to images.Registry, i
 	}
 	state := "is there already"
 	if pushed {
-		state = "pushed, " + bytesText(all.Load())
+		state = "pushed, " + prose.Bytes(all.Load())
 	}
 	_, err = fmt.Fprintf(s.out, "%s: %s\n", name, state)
 	return err
 }
 
-func newImagesListCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type imagesListOptions struct{ clusterFlags }
+
+func newImagesListCommand() *cobra.Command {
+	var o imagesListOptions
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the images in the cluster's registry", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return useRegistry(cmd.Context(), s, flags, func(r images.Registry) error {
-				all, err := r.List(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return printAs(s.out, output, imageList{"muster/images/v1", all}, printImages)
-			})
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *imagesListOptions) run(ctx context.Context, c *session, _ []string) error {
+	r, err := c.Images(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := r.List(ctx)
+	if err != nil {
+		return err
+	}
+	return printAs(c.out, o.output, imageList{"muster/images/v1", all}, printImages)
 }
 
 // imageList is `muster images list -o json`.
@@ -189,31 +189,37 @@ func printImages(out io.Writer, all imageList) error {
 	t := newTable(&lines)
 	t.AppendHeader(table.Row{"IMAGE", "SIZE", "PLATFORMS"})
 	for _, i := range all.Images {
-		t.AppendRow(table.Row{i.Name, bytesText(i.Size), strings.Join(i.Platforms, " ")})
+		t.AppendRow(table.Row{i.Name, prose.Bytes(i.Size), strings.Join(i.Platforms, " ")})
 	}
 	t.Render()
 	_, err := io.WriteString(out, lines.String())
 	return err
 }
 
-func newImagesRemoveCommand(s streams) *cobra.Command {
-	var flags clusterFlags
+type imagesRemoveOptions struct{ clusterFlags }
+
+func newImagesRemoveCommand() *cobra.Command {
+	var o imagesRemoveOptions
 	cmd := &cobra.Command{
 		Use: "remove IMAGE...", Short: "Remove images from the cluster's registry",
 		Long: "Remove images from the cluster's registry. An hour after the last change, it deletes the layers that no other image has. Nodes keep what they have pulled.",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return useRegistry(cmd.Context(), s, flags, func(r images.Registry) error {
-				for _, name := range names {
-					if err := r.Delete(cmd.Context(), name); err != nil {
-						return err
-					}
-					fmt.Fprintf(s.out, "%s: removed\n", name)
-				}
-				return nil
-			})
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
+	o.add(cmd)
 	return cmd
+}
+
+func (o *imagesRemoveOptions) run(ctx context.Context, c *session, names []string) error {
+	r, err := c.Images(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := r.Delete(ctx, name); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.out, "%s: removed\n", name)
+	}
+	return nil
 }

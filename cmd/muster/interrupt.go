@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/errtree"
 )
 
 // againKey is the key of the context that ends with the second interruption.
@@ -40,12 +41,15 @@ func interruptible(parent context.Context) (ctx context.Context, late <-chan str
 	return ctx, stuck
 }
 
+// secondInterrupt returns the context that ends with the second interruption, or nil.
+func secondInterrupt(ctx context.Context) context.Context {
+	again, _ := ctx.Value(againKey{}).(context.Context)
+	return again
+}
+
 // hurryTimeout is how long a command may take to end after the second
 // interruption.
 const hurryTimeout = time.Second
-
-// stepTimeout is how long a command waits for hosts after the first one.
-const stepTimeout = 10 * time.Second
 
 // finishing names hosts that are in the middle of a step.
 func finishing(hosts []string) string {
@@ -60,45 +64,27 @@ func finishing(hosts []string) string {
 	}
 }
 
-// settle waits, when ctx has ended, until the hosts have ended the step that
-// they are in and given up their locks. Those that have not in time are the error.
-func (s *session) settle(ctx context.Context, ended func(host string)) error {
-	if ctx.Err() == nil {
-		return nil
-	}
-	again, ok := ctx.Value(againKey{}).(context.Context)
-	if !ok {
-		again = context.WithoutCancel(ctx)
-	}
-	again, cancel := context.WithTimeout(again, stepTimeout)
-	defer cancel()
-	return s.End(again, ended)
-}
-
 // printInterrupted prints what an interrupted command has left.
 func printInterrupted(s streams, err error) {
-	for _, e := range flatten(err) {
+	for _, e := range errtree.Flatten(err) {
 		if stepFailed(e) { // before the interruption
 			printError(s, e)
 		}
 	}
-	fmt.Fprintln(s.err, "muster: interrupted;", lastWord(err)) //nolint:errcheck // there is no other place to report to
+	fmt.Fprintln(s.err, "muster: interrupted;", lastWord(err))
 }
 
-// interruptedError is what an interrupted command reports of itself.
+// interruptedError has where a command has stopped, and how to continue. It is also printed after an interruption.
 type interruptedError struct{ text string }
 
 func (e *interruptedError) Error() string { return e.text }
 
 func lastWord(err error) string {
 	var busy *cluster.BusyError
-	var stopped *stoppedError
 	var interrupted *interruptedError
 	switch {
 	case errors.As(err, &interrupted):
 		return interrupted.text
-	case errors.As(err, &stopped):
-		return stopped.Error()
 	case errors.As(err, &busy):
 		return finishing(busy.Hosts) + "; run the same command again"
 	case errors.Is(err, cluster.ErrNothingChanged):
@@ -109,5 +95,5 @@ func lastWord(err error) string {
 
 // printStuck is the last line of a command that did not end by itself.
 func printStuck(out io.Writer) {
-	fmt.Fprintln(out, "\nmuster: interrupted; hosts may be finishing one step; run the same command again") //nolint:errcheck // as above
+	fmt.Fprintln(out, "\nmuster: interrupted; hosts may be finishing one step; run the same command again")
 }

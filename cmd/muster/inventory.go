@@ -3,140 +3,100 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/inventory"
 )
 
-func newInventoryCommand(s streams) *cobra.Command {
+func newInventoryCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "inventory", Short: "Write, check and print the inventory file"}
-	cmd.AddCommand(newInventoryNewCommand(s), newInventoryImportCommand(s), newInventoryCheckCommand(s), newInventoryShowCommand(s), newInventorySchemaCommand(s))
+	cmd.AddCommand(newInventoryNewCommand(), newInventoryImportCommand(), newInventoryCheckCommand(), newInventoryShowCommand(), newInventorySchemaCommand())
 	return cmd
 }
 
-func newInventoryCheckCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type inventoryCheckOptions struct{ clusterFlags }
+
+func newInventoryCheckCommand() *cobra.Command {
+	var o inventoryCheckOptions
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Name every fault of the inventory file; no host is contacted",
 		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			inv, err := readInventory(flags.file)
-			s.warn(inv.API.OIDC.Warning())
-			if report := reportInventory(s.out, output, flags.file, inv, err); report != nil {
-				return report
-			}
-			return err
-		},
+		RunE:  runE(o.run),
 	}
-	flags.addFile(cmd)
-	addOutput(cmd, &output)
+	o.addFile(cmd)
+	addOutput(cmd, &o.output)
 	return cmd
 }
 
-func newInventoryShowCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var origins bool
+func (o *inventoryCheckOptions) run(_ context.Context, s streams, _ []string) error {
+	inv, err := inventoryfile.Read(o.file)
+	s.warn(inv.API.OIDC.Warning())
+	if report := reportInventory(s.out, o.output, o.file, inv, err); report != nil {
+		return report
+	}
+	return err
+}
+
+type inventoryShowOptions struct {
+	clusterFlags
+	origins bool
+	set     *pflag.FlagSet
+}
+
+func newInventoryShowCommand() *cobra.Command {
+	var o inventoryShowOptions
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Print the inventory, with defaults and base file written out",
 		Long:  "Prints the inventory as muster reads it. If it has a base file, each value has a comment with the file and line that it is from.",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			inv, text, err := readInventoryText(flags.file)
-			if err != nil {
-				return err
-			}
-			explained, several, err := inventory.Explain(text, inventoryDir(flags.file), flags.file)
-			if err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("origins") {
-				origins = several
-			}
-			if !origins {
-				explained = inv.YAML()
-			}
-			_, err = s.out.Write(explained)
-			return err
-		},
+		RunE:  runE(o.run),
 	}
-	flags.addFile(cmd)
-	cmd.Flags().BoolVar(&origins, "origins", false, "print where each value is from; usual with a base file")
+	o.addFile(cmd)
+	o.set = cmd.Flags()
+	o.set.BoolVar(&o.origins, "origins", false, "print where each value is from; usual with a base file")
 	return cmd
 }
 
-// addFile adds the one flag of commands that contact no host.
-func (f *clusterFlags) addFile(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&f.file, "file", "f", usualInventory(), "inventory file; $MUSTER_INVENTORY names another default")
-}
-
-// usualInventory is the inventory file of commands without --file.
-func usualInventory() string { return cmp.Or(os.Getenv("MUSTER_INVENTORY"), "muster.yaml") }
-
-// readInventory reads an inventory file. Its faults keep their type.
-func readInventory(path string) (inventory.Inventory, error) {
-	inv, _, err := readInventoryText(path)
-	return inv, err
-}
-
-// readInventoryText also returns the content of the file.
-func readInventoryText(path string) (inventory.Inventory, []byte, error) {
-	return parseFile(path, func(in io.Reader, dir string) (inventory.Inventory, []byte, error) {
-		var text bytes.Buffer
-		inv, err := inventory.ParseIn(io.TeeReader(in, &text), dir)
-		return inv, text.Bytes(), err
-	})
-}
-
-// readStandalone reads the inventory file of a cluster, whose version of Kubernetes may be retired. The text that it
-// returns is for backups, and needs no base file.
-func readStandalone(path string) (inventory.Inventory, []byte, error) {
-	return parseFile(path, inventory.ParseInstalled)
-}
-
-func parseFile(path string, parse func(in io.Reader, dir string) (inventory.Inventory, []byte, error)) (inventory.Inventory, []byte, error) {
-	f, err := os.Open(path)
+func (o *inventoryShowOptions) run(_ context.Context, s streams, _ []string) error {
+	inv, text, err := inventoryfile.ReadText(o.file)
 	if err != nil {
-		return inventory.Inventory{}, nil, fmt.Errorf("read the inventory: %w; name another file with --file", err)
+		return err
 	}
-	defer f.Close()
-	inv, text, err := parse(f, inventoryDir(path))
+	explained, several, err := inventory.Explain(text, inventoryfile.Dir(o.file), o.file)
 	if err != nil {
-		return inventory.Inventory{}, nil, fmt.Errorf("%s: %w", path, err)
+		return err
 	}
-	return inv, text, nil
-}
-
-// inventoryDir returns the directory where the relative paths of an inventory file begin.
-func inventoryDir(path string) string {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return "." // a pipe is in no directory
+	if !o.set.Changed("origins") {
+		o.origins = several
 	}
-	return filepath.Dir(path)
+	if !o.origins {
+		explained = inv.YAML()
+	}
+	_, err = s.out.Write(explained)
+	return err
 }
 
 // reportInventory prints what was found. Text says it only of a file without
 // faults: those are printed as the command's error.
-func reportInventory(out io.Writer, format, path string, inv inventory.Inventory, err error) error {
+func reportInventory(out io.Writer, output format, path string, inv inventory.Inventory, err error) error {
 	var faults inventory.Faults
 	if err != nil && !errors.As(err, &faults) {
 		return nil // the file could not be read; the caller says so
 	}
-	if format == "json" {
+	if output.structured() {
 		if faults == nil {
 			faults = inventory.Faults{} // an empty list, not null
 		}
-		return printJSON(out, struct {
+		return encode(out, output, struct {
 			Schema string           `json:"schema"`
 			File   string           `json:"file"`
 			Valid  bool             `json:"valid"`

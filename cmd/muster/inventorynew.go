@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster/machines"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/inventory/draft"
 	"github.com/muster-project/muster/inventory/importer"
@@ -24,8 +26,10 @@ import (
 // toStandardOutput is the name of a file that stands for the standard output.
 const toStandardOutput = "-"
 
-func newInventoryNewCommand(s streams) *cobra.Command {
-	var file, cluster, key, bastion string
+type inventoryNewOptions struct{ file, cluster, key, bastion string }
+
+func newInventoryNewCommand() *cobra.Command {
+	var o inventoryNewOptions
 	cmd := &cobra.Command{
 		Use:   "new [USER@]HOST[:PORT]...",
 		Short: "Write a first inventory file for machines, with comments",
@@ -33,36 +37,38 @@ func newInventoryNewCommand(s streams) *cobra.Command {
 			"control plane.\n\nHost keys are confirmed as with `muster ssh-setup`, which also installs your key where only a password works. Nothing else is changed on the machines.",
 		Example: "  muster inventory new root@10.0.0.11 root@10.0.0.12 root@10.0.0.13",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := isFree(file); err != nil {
-				return err
-			}
-			hosts, err := newHosts(args, key, bastion)
-			if err != nil {
-				return err
-			}
-			d, err := lookAt(cmd.Context(), s, hosts, cluster)
-			if err != nil {
-				return err
-			}
-			if rel, err := filepath.Rel(inventoryDir(file), key); err == nil && key != "" && !filepath.IsAbs(key) {
-				key = rel // paths begin at the file
-			}
-			d.Set(key, "ssh", "key")
-			d.Set(bastion, "ssh", "bastion")
-			return writeDraft(s, d, file)
-		},
+		RunE:    runE(o.run),
 	}
-	addNewFile(cmd, &file)
-	cmd.Flags().StringVar(&cluster, "cluster", "demo", "name of the cluster")
-	cmd.Flags().StringVar(&key, "key", "", "private key for SSH; default: as OpenSSH decides")
-	cmd.Flags().StringVar(&bastion, "bastion", "", "[user@]host[:port] of a hop before the machines")
+	addNewFile(cmd, &o.file)
+	cmd.Flags().StringVar(&o.cluster, "cluster", "demo", "name of the cluster")
+	cmd.Flags().StringVar(&o.key, "key", "", "private key for SSH; default: as OpenSSH decides")
+	cmd.Flags().StringVar(&o.bastion, "bastion", "", "[user@]host[:port] of a hop before the machines")
 	addSudoPassword(cmd)
 	return cmd
 }
 
+func (o *inventoryNewOptions) run(ctx context.Context, s streams, args []string) error {
+	if err := isFree(o.file); err != nil {
+		return err
+	}
+	hosts, err := newHosts(args, o.key, o.bastion)
+	if err != nil {
+		return err
+	}
+	d, err := lookAt(ctx, s, hosts, o.cluster)
+	if err != nil {
+		return err
+	}
+	if rel, err := filepath.Rel(inventoryfile.Dir(o.file), o.key); err == nil && o.key != "" && !filepath.IsAbs(o.key) {
+		o.key = rel // paths begin at the file
+	}
+	d.Set(o.key, "ssh", "key")
+	d.Set(o.bastion, "ssh", "bastion")
+	return writeDraft(s, d, o.file)
+}
+
 func addNewFile(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVarP(file, "file", "f", usualInventory(), "file to write, which must not exist; - for the standard output")
+	cmd.Flags().StringVarP(file, "file", "f", inventoryfile.Default(), "file to write, which must not exist; - for the standard output")
 }
 
 // newHosts returns hosts as far as the arguments of a command describe them.
@@ -127,8 +133,10 @@ func lookAt(ctx context.Context, s streams, hosts []inventory.Host, cluster stri
 	return machines.Draft(cluster, all), nil
 }
 
-func newInventoryImportCommand(s streams) *cobra.Command {
-	var file string
+type inventoryImportOptions struct{ file string }
+
+func newInventoryImportCommand() *cobra.Command {
+	var o inventoryImportOptions
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
 		Short: "Write a file from those of other installers, Terraform or Vagrant",
@@ -137,19 +145,21 @@ func newInventoryImportCommand(s streams) *cobra.Command {
 		Example: "  muster inventory import kubespray/inventory/berlin\n  kubectl get nodes -o yaml > nodes.yaml\n  muster inventory import kubeadm.yaml nodes.yaml\n" +
 			"  vagrant ssh-config | muster inventory import -",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(_ *cobra.Command, paths []string) error {
-			if err := isFree(file); err != nil {
-				return err
-			}
-			d, err := importer.ReadWithInput(s.in, paths...)
-			if err != nil {
-				return err
-			}
-			return writeDraft(s, d, file)
-		},
+		RunE: runE(o.run),
 	}
-	addNewFile(cmd, &file)
+	addNewFile(cmd, &o.file)
 	return cmd
+}
+
+func (o *inventoryImportOptions) run(_ context.Context, s streams, paths []string) error {
+	if err := isFree(o.file); err != nil {
+		return err
+	}
+	d, err := importer.ReadWithInput(s.in, paths...)
+	if err != nil {
+		return err
+	}
+	return writeDraft(s, d, o.file)
 }
 
 // isFree returns an error if there is a file already.
@@ -174,12 +184,12 @@ func writeDraft(s streams, d *draft.Draft, file string) error {
 		return err
 	}
 	if len(d.Left) > 0 {
-		fmt.Fprintf(s.err, "Not carried over:\n%s\n\n", strings.Join(d.LeftLines(width), "\n"))
+		fmt.Fprintf(s.err, "Not carried over:\n%s\n\n", strings.Join(d.LeftLines(prose.Width), "\n"))
 	}
 	if len(faults) > 0 {
 		fmt.Fprintln(s.err, "Left to correct:")
 		for _, f := range faults {
-			fmt.Fprintln(s.err, strings.Join(fold("- "+f.String(), width), "\n  "))
+			fmt.Fprintln(s.err, prose.Fold("- "+f.String(), prose.Width))
 		}
 		fmt.Fprintln(s.err)
 	}
@@ -190,7 +200,7 @@ func writeDraft(s streams, d *draft.Draft, file string) error {
 	if len(faults) > 0 {
 		next = "correct it, then run `muster inventory check`"
 	}
-	_, err := fmt.Fprintf(s.out, "%s is written, with %s. Next: %s.\n", file, plural(len(d.Hosts), "host"), next)
+	_, err := fmt.Fprintf(s.out, "%s is written, with %s. Next: %s.\n", file, prose.Plural(len(d.Hosts), "host"), next)
 	return err
 }
 

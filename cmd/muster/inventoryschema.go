@@ -3,12 +3,14 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/inventory/schema"
 )
 
-func newInventorySchemaCommand(s streams) *cobra.Command {
+func newInventorySchemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON schema of inventory files, for editors",
@@ -16,13 +18,15 @@ func newInventorySchemaCommand(s streams) *cobra.Command {
 			"# yaml-language-server: $schema=muster.schema.json",
 		Example: "  muster inventory schema > muster.schema.json",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			text, err := schema.JSON()
-			if err != nil {
-				return err
-			}
-			_, err = s.out.Write(text)
-			return err
-		},
+		RunE:    runE(runInventorySchema),
 	}
+}
+
+func runInventorySchema(_ context.Context, s streams, _ []string) error {
+	text, err := schema.JSON()
+	if err != nil {
+		return err
+	}
+	_, err = s.out.Write(text)
+	return err
 }

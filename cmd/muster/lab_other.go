@@ -12,7 +12,7 @@ import (
 
 // newLabCommand refuses every command: a lab consists of Linux kernels that run as
 // processes of Linux.
-func newLabCommand(streams) *cobra.Command {
+func newLabCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                "lab",
 		Short:              "Make virtual machines on this computer (Linux only)",

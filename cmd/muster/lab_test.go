@@ -54,9 +54,10 @@ func runLab(t *testing.T, state string, args ...string) (string, error) {
 	t.Helper()
 	t.Setenv("XDG_STATE_HOME", state)
 	var out, errs bytes.Buffer
-	cmd := newLabCommand(streams{in: strings.NewReader(""), out: &out, err: &errs})
+	cmd := newLabCommand()
 	cmd.SetArgs(args)
-	cmd.SetOut(&errs)
+	cmd.SetOut(&out)
+	cmd.SilenceUsage = true
 	cmd.SetErr(&errs)
 	err := cmd.ExecuteContext(t.Context())
 	return out.String(), err

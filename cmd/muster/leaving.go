@@ -6,31 +6,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/plan"
 )
 
-const drainTimeout = 5 * time.Minute
-
-func addDrain(cmd *cobra.Command, drain *leave.Drain) {
-	cmd.Flags().DurationVar(&drain.Timeout, "timeout", drainTimeout, "how long pods may take to leave a host")
-	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "evict pods with emptyDir volumes, too, and remove hosts with volumes of local-path: the data is lost")
-	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "evict pods that no controller starts elsewhere, too")
+type removeOptions struct {
+	clusterFlags
+	goal cluster.Remove
 }
 
-func newRemoveCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var loss lossFlags
-	var goal cluster.Remove
+func newRemoveCommand() *cobra.Command {
+	var o removeOptions
 	cmd := &cobra.Command{
 		Use:   "remove HOST...",
 		Short: "Take hosts out of the cluster once their pods have moved",
@@ -41,112 +32,60 @@ func newRemoveCommand(s streams) *cobra.Command {
 			"to other hosts.\n\n" +
 			"Afterwards take the hosts out of the inventory.",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.open(s, !loss.dryRun)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			goal.Hosts = hosts
-			return c.remove(cmd.Context(), goal, loss)
-		},
+		RunE: o.runE(changes, o.run),
 	}
-	flags.add(cmd)
-	addDrain(cmd, &goal.Drain)
-	loss.add(cmd)
-	cmd.Flags().BoolVar(&goal.Dead, "dead", false, "the machines are off and will never answer: they are neither drained nor reset")
+	o.add(cmd)
+	addDrain(cmd, &o.goal.Drain)
+	o.addLoss(cmd)
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machines are off and will never answer: they are neither drained nor reset")
 	return cmd
 }
 
-// remove takes hosts out of the cluster.
-func (s *session) remove(ctx context.Context, g cluster.Remove, flags lossFlags) error {
-	g.Hosts = slices.Compact(slices.Sorted(slices.Values(g.Hosts)))
-	if err := s.validate(g, g.Hosts, nil); err != nil {
-		return untouched(err)
-	}
-	have, err := s.observeLeaving(ctx, g)
-	if !g.Dead && cluster.Unreachable(err) {
-		err = errors.Join(err, errors.New("a machine that will never answer is removed by `muster remove --dead`"))
-	}
-	if err != nil {
-		return untouched(err)
-	}
-	s.warnLeftOut(have)
-	have, p, err := s.assessed(ctx, have, g)
-	if err != nil {
-		return untouched(err)
-	}
-	if ready := slices.DeleteFunc(slices.Clone(g.Hosts), func(name string) bool { return !have.Nodes[name].Ready() }); g.Dead && len(ready) > 0 {
-		s.warn("still Ready, and removed only if that ends within two minutes: " + cluster.ShortList(ready))
-	}
-	return s.lose(ctx, flags, p, s.removalQuestion(have, g), func(*lossJSON) error {
-		if err := s.undo(ctx, p); err != nil {
-			return err
-		}
-		s.afterRemoval(g, have.Rotating())
-		return refuseLater(p)
-	})
+func (o *removeOptions) run(ctx context.Context, c *session, hosts []string) error {
+	o.goal.Hosts = hosts
+	return remove(ctx, c, o.goal)
 }
 
-func (s *session) removalQuestion(have cluster.State, g cluster.Remove) string {
-	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(s.withAddresses(g.Hosts), ", "), s.Inventory.Cluster)
-	if g.Drain.DeleteLocalData && !g.Dead {
-		question += " It deletes the volumes of local-path there, with their data."
+func remove(ctx context.Context, c *session, g cluster.Remove) error {
+	r, err := c.Remove(ctx, g)
+	if printLeaving(c, r); r.Done {
+		afterRemoval(c, g, r.Before.Rotating())
 	}
-	if !g.Drain.DeleteLocalData {
-		question += "\n" + listLosses("Without --delete-local-data, it stops at these unless their claims are deleted:", have.VolumesOn(g.Hosts))
-	}
-	return strings.TrimSpace(question)
-}
-
-func (s *session) observeLeaving(ctx context.Context, g cluster.Remove) (cluster.State, error) {
-	s.LeaveOut = cluster.AbsentOthers(g.Hosts...)
-	if !g.Dead {
-		return s.observe(ctx, g.Hosts...)
-	}
-	s.LeaveOut = cluster.Absent
-	var asked []string
-	for _, h := range s.Inventory.Hosts { // the machines that are said to be dead must not answer
-		if h.Has(inventory.Etcd) || h.Has(inventory.ControlPlane) || slices.Contains(g.Hosts, h.Name) {
-			asked = append(asked, h.Name)
-		}
-	}
-	have, err := s.observe(ctx, asked...)
-	maps.DeleteFunc(have.LeftOut, func(name string, _ error) bool { return slices.Contains(g.Hosts, name) })
-	return have, err
+	return c.reportLoss(r, nil, err)
 }
 
 // afterRemoval prints what is left to do for a person. rotating is set if the cluster was replacing
 // its CAs.
-func (s *session) afterRemoval(g cluster.Remove, rotating bool) {
+func afterRemoval(c *session, g cluster.Remove, rotating bool) {
 	knew := false
 	for _, name := range g.Hosts {
-		h, listed := s.Inventory.Host(name)
+		h, listed := c.Inventory.Host(name)
 		if g.Dead && h.Has(inventory.ControlPlane) {
-			fmt.Fprintf(s.out, "%s has a copy of the cluster's CA keys, which stay valid: destroy its disk\n", name)
+			c.say("%s has a copy of the cluster's CA keys, which stay valid: destroy its disk", name)
 		}
 		knew = knew || h.Has(inventory.ControlPlane)
 		if listed && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd)) {
-			fmt.Fprintf(s.out, "next: take %s out of %s and run `muster apply`: the other hosts still expect it\n", name, s.file)
+			c.say("next: take %s out of %s and run `muster apply`: the other hosts still expect it", name, c.File)
 		}
 	}
-	left := slices.DeleteFunc(s.Inventory.WithRole(inventory.Etcd), func(h inventory.Host) bool { return slices.Contains(g.Hosts, h.Name) })
+	left := slices.DeleteFunc(c.Inventory.WithRole(inventory.Etcd), func(h inventory.Host) bool { return slices.Contains(g.Hosts, h.Name) })
 	if len(left)%2 == 0 {
-		fmt.Fprintf(s.out, "before that: remove one more host with etcd, or add one: %d members tolerate no more failures than %d\n", len(left), len(left)-1)
+		c.say("before that: remove one more host with etcd, or add one: %d members tolerate no more failures than %d", len(left), len(left)-1)
 	}
 	if knew {
-		s.explainKnownKeys(rotating)
+		explainKnownKeys(c, rotating)
 	}
 }
 
 // explainKnownKeys prints how to replace all keys that a removed control plane knows. If the
 // cluster is replacing its CAs, it knows the new ones, too.
-func (s *session) explainKnownKeys(rotating bool) {
+func explainKnownKeys(c *session, rotating bool) {
 	abort := ""
 	if rotating {
 		abort = "  muster certs rotate-ca --abort               # it knows the new CA keys, too\n"
 	}
-	fmt.Fprint(s.out, "a control plane knows the keys of the cluster; if others may have read them, replace them:\n"+abort+
+	c.say("a control plane knows the keys of the cluster; if others may have read them, replace them:")
+	fmt.Fprint(c.people, abort+
 		"  muster secrets rotate\n"+
 		"  muster certs rotate-ca --service-accounts\n"+
 		"  muster kubeconfig                            # and those of other people\n"+
@@ -154,51 +93,38 @@ func (s *session) explainKnownKeys(rotating bool) {
 		"  muster certs rotate-ca --until drop\n")
 }
 
-// refuseLater returns an error if control planes were left out: they accept the
-// certificates of the removed hosts until they are repaired.
-func refuseLater(p plan.Plan) error {
-	var left *cluster.LeftOutError
-	if !errors.As(cluster.LeftOut(p), &left) {
-		return nil
-	}
-	left.Next = "run `muster apply`, so that they refuse the certificates of the removed hosts, too,"
-	return left
-}
-
-// undo executes a plan that takes hosts out, and prints what came of each.
-func (s *session) undo(ctx context.Context, p plan.Plan) error {
-	if len(p.Tasks) == 0 {
-		return nil
-	}
-	left := cluster.Differences{}
-	report, err := s.run(ctx, p, left.Event)
-	for _, t := range report.Tasks {
+// printLeaving prints what came of each host that a run has taken out.
+func printLeaving(c *session, r cluster.Result) {
+	for _, t := range r.Report.Tasks {
 		name := t.Task.About()
 		switch {
 		case t.Err != nil:
 		case t.Task.Part == "node-"+name:
-			s.printGone(name)
+			printGone(c, name)
 		case t.Task.Part != "":
-		case len(left[name]) == 0:
-			fmt.Fprintf(s.out, "%s is as it was before the install (%.1fs)\n", name, t.Took.Seconds())
+		case len(r.Differences[name]) == 0:
+			c.say("%s is as it was before the install (%.1fs)", name, t.Took.Seconds())
 		default:
-			fmt.Fprintf(s.out, "%s is reset, but differs from before the install:\n  %s\n", name, strings.Join(left[name], "\n  "))
+			c.say("%s is reset, but differs from before the install:\n  %s", name, strings.Join(r.Differences[name], "\n  "))
 		}
 	}
-	return err
 }
 
-func (s *session) printGone(name string) {
+func printGone(c *session, name string) {
 	next := ""
-	if _, listed := s.Inventory.Host(name); listed {
-		next = fmt.Sprintf(": take it out of %s, or `muster join %s` adds it again", s.file, name)
+	if _, listed := c.Inventory.Host(name); listed {
+		next = fmt.Sprintf(": take it out of %s, or `muster join %s` adds it again", c.File, name)
 	}
-	fmt.Fprintf(s.out, "node %s is no longer in cluster %s%s\n", name, s.Inventory.Cluster, next)
+	c.say("node %s is no longer in cluster %s%s", name, c.Inventory.Cluster, next)
 }
 
-func newReplaceCommand(s streams) *cobra.Command {
-	var flags runFlags
-	var goal cluster.Replace
+type replaceOptions struct {
+	clusterFlags
+	goal cluster.Replace
+}
+
+func newReplaceCommand() *cobra.Command {
+	var o replaceOptions
 	cmd := &cobra.Command{
 		Use:   "replace HOST",
 		Short: "Have a new machine take the place of one that is dead",
@@ -206,32 +132,30 @@ func newReplaceCommand(s streams) *cobra.Command {
 			"has the API servers refuse its certificates, and installs the new one. The old machine has to be off.\n\n" +
 			"A new machine has another SSH host key. muster refuses it until the old key is out of known_hosts, and prints the command for that.",
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.open(s, !flags.dryRun)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			c.LeaveOut = cluster.AbsentOthers(hosts...)
-			goal.Host, goal.Ignore = hosts[0], flags.ignore
-			if err := c.converge(cmd.Context(), hosts, goal, flags); err != nil || flags.dryRun {
-				return err
-			}
-			if goal.DeleteLocalData {
-				fmt.Fprintln(s.err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
-			}
-			return nil
-		},
+		RunE: o.runE(changes, o.run),
 	}
-	flags.add(cmd)
-	addDryRun(cmd, &flags.dryRun)
-	cmd.Flags().BoolVar(&goal.DeleteLocalData, "delete-local-data", false, "continue although the old machine had volumes of local-path")
+	o.addRun(cmd)
+	o.addDryRun(cmd)
+	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue although the old machine had volumes of local-path")
 	return cmd
 }
 
-func newMaintenanceCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var goal cluster.Maintain
+func (o *replaceOptions) run(ctx context.Context, c *session, hosts []string) error {
+	o.goal.Host, o.goal.Ignore = hosts[0], o.ignore
+	err := c.report(c.Replace(ctx, o.goal))
+	if err == nil && !o.dryRun && o.goal.DeleteLocalData {
+		printFolded(c.err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
+	}
+	return err
+}
+
+type maintenanceOptions struct {
+	clusterFlags
+	goal cluster.Maintain
+}
+
+func newMaintenanceCommand() *cobra.Command {
+	var o maintenanceOptions
 	cmd := &cobra.Command{
 		Use:   "maintenance HOST on|off",
 		Short: "Empty a host to turn its machine off, or return it",
@@ -245,60 +169,35 @@ func newMaintenanceCommand(s streams) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := flags.open(s, true)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			goal.Host, goal.On = args[0], args[1] == "on"
-			return c.maintain(cmd.Context(), goal)
-		},
+		RunE: o.runE(changes, o.run),
 	}
-	flags.add(cmd)
-	addDrain(cmd, &goal.Drain)
-	cmd.Flags().BoolVar(&goal.Dead, "dead", false, "the machine is off already: its pods are not evicted, but started elsewhere")
+	o.add(cmd)
+	addDrain(cmd, &o.goal.Drain)
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machine is off already: its pods are not evicted, but started elsewhere")
 	return cmd
 }
 
-func (s *session) maintain(ctx context.Context, g cluster.Maintain) error {
-	if err := s.validate(g, []string{g.Host}, nil); err != nil {
-		return untouched(err)
-	}
-	s.LeaveOut = cluster.Absent // the host itself may still be starting
-	have, err := s.observe(ctx, g.Host)
-	if err != nil {
-		return untouched(err)
-	}
-	p, err := s.Plan(have, g)
-	if err != nil {
-		return untouched(err)
-	}
-	off := !g.On && have.Unreachable(g.Host) != nil
-	if off {
-		fmt.Fprintf(s.err, "%s does not answer: muster waits until its machine has started\n", g.Host)
-	}
-	if _, err := s.run(ctx, p); err != nil {
-		if off {
-			err = errors.Join(err, fmt.Errorf("%s did not answer when this command began: start its machine, then run the command again", g.Host))
-		}
+func (o *maintenanceOptions) run(ctx context.Context, c *session, args []string) error {
+	host := args[0]
+	o.goal.Host, o.goal.On = host, args[1] == "on"
+	switch _, err := c.Maintain(ctx, o.goal); {
+	case err != nil:
 		return err
-	}
-	if !g.On {
-		fmt.Fprintf(s.out, "%s is back in service\n", g.Host)
+	case !o.goal.On:
+		c.say("%s is back in service", host)
+		return nil
+	case o.goal.Dead:
+		c.say("the pods of %s start on other nodes; once it runs again, `muster maintenance %[1]s off` returns it to the cluster", host)
 		return nil
 	}
-	if g.Dead {
-		fmt.Fprintf(s.out, "the pods of %s start on other nodes; once it runs again, `muster maintenance %[1]s off` returns it to the cluster\n", g.Host)
-		return nil
-	}
-	fmt.Fprintf(s.out, "%s can be turned off; afterwards `muster maintenance %[1]s off` returns it to the cluster\n", g.Host)
-	if have, err = s.observe(ctx, g.Host); err != nil { // others may have failed meanwhile
+	c.say("%s can be turned off; afterwards `muster maintenance %[1]s off` returns it to the cluster", host)
+	have, err := c.Observe(ctx, host) // others may have failed meanwhile
+	if err != nil {
 		return err
 	}
-	tolerates, err := s.WhileOff(have, g.Host)
+	tolerates, err := c.WhileOff(have, host)
 	if tolerates != "" {
-		fmt.Fprintln(s.out, tolerates)
+		c.say("%s", tolerates)
 	}
 	return err
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/kubeconfig"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/remote"
@@ -42,7 +44,7 @@ func (l *loginFlags) add(cmd *cobra.Command) {
 }
 
 // check returns all errors that can be known before a host is contacted.
-func (l *loginFlags) check(cmd *cobra.Command, k kubeconfigFlags) error {
+func (l *loginFlags) check(cmd *cobra.Command, k cluster.Kubeconfig) error {
 	named := cmd.Flags().Changed("user")
 	if named && l.oidc {
 		return errors.New("--oidc cannot be combined with --user: the provider knows the people's names and groups")
@@ -62,7 +64,7 @@ func (l *loginFlags) check(cmd *cobra.Command, k kubeconfigFlags) error {
 	if l.csrFile == "" {
 		return nil
 	}
-	if k.path != "" {
+	if k.Path != "" {
 		return errors.New("--csr cannot be combined with --kubeconfig: the printed file is for the person, who has the key")
 	}
 	if l.csr, err = os.ReadFile(l.csrFile); err != nil {
@@ -74,34 +76,34 @@ func (l *loginFlags) check(cmd *cobra.Command, k kubeconfigFlags) error {
 	return nil
 }
 
-// logIn prints a kubeconfig for a person, or adds the login to a file that is named.
-func (s *session) logIn(ctx context.Context, k kubeconfigFlags, l loginFlags) error {
-	name := cmp.Or(k.context, l.user+"@"+s.Inventory.Cluster)
-	entry, err := s.Login(ctx, name, l.request, l.csr)
+// logInPerson prints a kubeconfig for a person, or adds the login to a file that is named.
+func logInPerson(ctx context.Context, c *session, k cluster.Kubeconfig, l loginFlags) error {
+	name := cmp.Or(k.Context, l.user+"@"+c.Inventory.Cluster)
+	entry, err := c.Login(ctx, name, l.request, l.csr)
 	if err != nil {
 		return err
 	}
-	if err := s.deliver(entry, k); err != nil {
+	if err := deliver(c, entry, k); err != nil {
 		return err
 	}
-	return s.explainLogin(l, name)
+	return explainLogin(c, l, name)
 }
 
 // logInByOIDC prints a kubeconfig for all people of the provider, or adds it to a file that
 // is named.
-func (s *session) logInByOIDC(ctx context.Context, k kubeconfigFlags) error {
-	entry, err := s.OIDC(ctx, cmp.Or(k.context, "oidc@"+s.Inventory.Cluster))
+func logInByOIDC(ctx context.Context, c *session, k cluster.Kubeconfig) error {
+	entry, err := c.OIDC(ctx, cmp.Or(k.Context, "oidc@"+c.Inventory.Cluster))
 	if err != nil {
 		return err
 	}
-	if err := s.deliver(entry, k); err != nil {
+	if err := deliver(c, entry, k); err != nil {
 		return err
 	}
-	s.warn(s.Inventory.API.OIDC.Warning())
-	if err := s.advise("Each person needs kubectl's plugin oidc-login (https://github.com/int128/kubelogin):", []string{"kubectl", "krew", "install", "oidc-login"}); err != nil {
+	c.warn(c.Inventory.API.OIDC.Warning())
+	if err := advise(c, "Each person needs kubectl's plugin oidc-login (https://github.com/int128/kubelogin):", []string{"kubectl", "krew", "install", "oidc-login"}); err != nil {
 		return err
 	}
-	return s.advise("People have the rights that RoleBindings give to their names and groups. Without a RoleBinding there are none. To allow work in a namespace:",
+	return advise(c, "People have the rights that RoleBindings give to their names and groups. Without a RoleBinding there are none. To allow work in a namespace:",
 		bindingFor(loginFlags{groups: []string{"GROUP"}}))
 }
 
@@ -109,39 +111,39 @@ func (s *session) logInByOIDC(ctx context.Context, k kubeconfigFlags) error {
 var errNoProvider = errors.New("the inventory has no provider: add `api: {oidc: {issuer: URL, clientID: ID}}`, and run `muster apply`")
 
 // deliver prints an entry for another person, or adds it to a file that is named.
-func (s *session) deliver(e kubeconfig.Entry, k kubeconfigFlags) error {
-	if k.path == "" {
-		return s.printEntry(e)
+func deliver(c *session, e kubeconfig.Entry, k cluster.Kubeconfig) error {
+	if k.Path == "" {
+		return printEntry(c, e)
 	}
-	if _, err := kubeconfig.Merge(k.path, e, k.use); err != nil {
+	if _, err := kubeconfig.Merge(k.Path, e, k.Use); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(s.out, "%s now has the context %s\n", k.path, e.Name)
+	_, err := fmt.Fprintf(c.out, "%s now has the context %s\n", k.Path, e.Name)
 	return err
 }
 
 // explainLogin prints what is left to do: a new person has no rights.
-func (s *session) explainLogin(l loginFlags, context string) error {
+func explainLogin(c *session, l loginFlags, context string) error {
 	who := "user " + l.user
 	for _, group := range l.groups {
 		who += ", group " + group
 	}
-	err := s.advise(fmt.Sprintf("Valid until %s, with the rights that RoleBindings give to %s. Without a RoleBinding there are none. To allow work in a namespace:",
+	err := advise(c, fmt.Sprintf("Valid until %s, with the rights that RoleBindings give to %s. Without a RoleBinding there are none. To allow work in a namespace:",
 		time.Now().Add(l.validity).UTC().Format("2006-01-02 15:04 UTC"), who), bindingFor(l))
 	if err == nil && len(l.csr) > 0 {
-		err = s.advise("The printed file has no key. The person adds it to the file:",
+		err = advise(c, "The printed file has no key. The person adds it to the file:",
 			[]string{"kubectl", "config", "set-credentials", context, "--client-key", "KEY", "--embed-certs", "--kubeconfig", "FILE"})
 	}
 	return err
 }
 
 // advise prints a text and a command on one line, which can be copied to a shell.
-func (s *session) advise(text string, argv []string) error {
+func advise(c *session, text string, argv []string) error {
 	command, err := remote.Quote(argv)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(s.err, wrap("", text), "  ", command, "\n")
+	_, err = fmt.Fprint(c.err, prose.Wrap("", text), "  ", command, "\n")
 	return err
 }
 

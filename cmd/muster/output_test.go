@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -39,13 +40,13 @@ func findings() []preflight.Finding {
 }
 
 func TestReport(t *testing.T) {
-	for _, format := range []string{"text", "json"} {
+	for _, output := range []format{"text", "json"} {
 		var out bytes.Buffer
-		if err := report(&out, format, 2, 3, findings()); err != nil {
+		if err := printCheck(&out, output, 2, 3, findings()); err != nil {
 			t.Fatal(err)
 		}
-		golden.Equal(t, "check."+format+".golden", out.Bytes())
-		if format == "text" {
+		golden.Equal(t, "check."+string(output)+".golden", out.Bytes())
+		if output == "text" {
 			fits(t, out.String())
 		}
 	}
@@ -55,7 +56,7 @@ func TestReport(t *testing.T) {
 	}
 	fits(t, list.String())
 	var out bytes.Buffer
-	if err := report(&out, "json", 2, 2, nil); err != nil || !strings.Contains(out.String(), `"findings": []`) {
+	if err := printCheck(&out, "json", 2, 2, nil); err != nil || !strings.Contains(out.String(), `"findings": []`) {
 		t.Errorf("no findings are an empty list, not %s (%v)", out.String(), err)
 	}
 }
@@ -64,8 +65,8 @@ func TestReport(t *testing.T) {
 func fits(t *testing.T, text string) {
 	t.Helper()
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSuffix(line, "\n"); len(line) > width || strings.HasSuffix(line, " ") {
-			t.Errorf("longer than %d columns, or padded: %q", width, line)
+		if line = strings.TrimSuffix(line, "\n"); len(line) > prose.Width || strings.HasSuffix(line, " ") {
+			t.Errorf("longer than %d columns, or padded: %q", prose.Width, line)
 		}
 	}
 }
@@ -82,9 +83,9 @@ func TestPrintPlan(t *testing.T) {
 	)
 	for name, print := range map[string]func(*bytes.Buffer) error{
 		"plan.text":         func(b *bytes.Buffer) error { return printPlan(b, r) },
-		"plan.json":         func(b *bytes.Buffer) error { return printPlanJSON(b, r) },
+		"plan.json":         func(b *bytes.Buffer) error { return encode(b, "json", cluster.Summarize(r)) },
 		"plan-nothing.text": func(b *bytes.Buffer) error { return printPlan(b, reportOf()) },
-		"plan-nothing.json": func(b *bytes.Buffer) error { return printPlanJSON(b, reportOf()) },
+		"plan-nothing.json": func(b *bytes.Buffer) error { return encode(b, "json", cluster.Summarize(reportOf())) },
 	} {
 		var out bytes.Buffer
 		if err := print(&out); err != nil {
@@ -183,7 +184,7 @@ func TestHelpFits(t *testing.T) {
 
 // The phases of the command line are those of the one list, in its order.
 func TestPhaseCommands(t *testing.T) {
-	commands := newPhaseCommand(streams{}).Commands()
+	commands := newPhaseCommand().Commands()
 	byName := map[string]bool{}
 	for _, c := range commands {
 		byName[c.Name()] = true

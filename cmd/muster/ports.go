@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -11,49 +12,53 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 )
 
-func newPortsCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type portsOptions struct{ clusterFlags }
+
+func newPortsCommand() *cobra.Command {
+	var o portsOptions
 	cmd := &cobra.Command{
 		Use:   "ports [HOST]",
 		Short: "List the ports that firewalls have to leave open",
 		Long: "List the ports that firewalls have to leave open, from which hosts to which, by the inventory. No host is contacted; `muster check` tries the ports.\n\n" +
 			"The formats nftables, firewalld and ufw are rules for the firewall of one HOST: lines for the chains of nft, and scripts for the other two. `muster init` adds the rules to ufw and firewalld by itself.",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, hosts []string) error {
-			rules := hostFirewalls[output]
-			switch {
-			case rules != nil && len(hosts) == 0:
-				return fmt.Errorf("the rules for %s depend on the host: write `muster ports HOST -o %[1]s`", output)
-			case rules == nil && len(hosts) > 0:
-				return fmt.Errorf("the list of ports is for the whole cluster: omit %s, or add -o nftables, -o firewalld or -o ufw", hosts[0])
-			}
-			inv, _, err := readInventoryText(flags.file)
-			if err != nil {
-				return err
-			}
-			if rules == nil {
-				return printAs(s.out, output, cluster.PortsOf(inv), printPorts)
-			}
-			h, ok := inv.Host(hosts[0])
-			if !ok {
-				c := cluster.Cluster{Inventory: inv}
-				return &cluster.NoHostError{Host: hosts[0], Has: c.Names()}
-			}
-			_, err = io.WriteString(s.out, rules(inv, h))
-			return err
-		},
+		RunE: runE(o.run),
 	}
-	flags.addFile(cmd)
-	addOutput(cmd, &output, slices.Sorted(maps.Keys(hostFirewalls))...)
+	o.addFile(cmd)
+	addOutput(cmd, &o.output, slices.Sorted(maps.Keys(hostFirewalls))...)
 	return cmd
+}
+
+func (o *portsOptions) run(_ context.Context, s streams, hosts []string) error {
+	rules := hostFirewalls[string(o.output)]
+	switch {
+	case rules != nil && len(hosts) == 0:
+		return fmt.Errorf("the rules for %s depend on the host: write `muster ports HOST -o %[1]s`", o.output)
+	case rules == nil && len(hosts) > 0:
+		return fmt.Errorf("the list of ports is for the whole cluster: omit %s, or add -o nftables, -o firewalld or -o ufw", hosts[0])
+	}
+	inv, _, err := inventoryfile.ReadText(o.file)
+	if err != nil {
+		return err
+	}
+	if rules == nil {
+		return printAs(s.out, o.output, cluster.PortsOf(inv), printPorts)
+	}
+	h, ok := inv.Host(hosts[0])
+	if !ok {
+		c := cluster.Cluster{Inventory: inv}
+		return &cluster.NoHostError{Host: hosts[0], Has: c.Names()}
+	}
+	_, err = io.WriteString(s.out, rules(inv, h))
+	return err
 }
 
 // hostFirewalls are the formats of rules for the firewall of one host.
@@ -68,7 +73,7 @@ func printPorts(out io.Writer, p cluster.Ports) error {
 	}
 	var columns []table.ColumnConfig
 	for i, most := range []int{20, 18, 15, 18} { // and three spaces after each of the first three
-		columns = append(columns, table.ColumnConfig{Number: i + 1, WidthMax: most, WidthMaxEnforcer: text.WrapSoft})
+		columns = append(columns, table.ColumnConfig{Number: i + 1, WidthMax: most, WidthMaxEnforcer: prose.Fill})
 	}
 	t.SetColumnConfigs(columns)
 	t.Render()
@@ -79,7 +84,7 @@ func printPorts(out io.Writer, p cluster.Ports) error {
 		for _, a := range g.Addresses {
 			addresses = append(addresses, a.String())
 		}
-		groups.WriteString(wrap("", g.Name+": "+strings.Join(addresses, ", ")))
+		groups.WriteString(prose.Wrap("", g.Name+": "+strings.Join(addresses, ", ")))
 	}
 	if p.Missing != "" {
 		groups.WriteString("\n" + p.Missing + "\n")

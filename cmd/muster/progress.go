@@ -184,6 +184,9 @@ func (r *progressLog) line(text string) {
 	r.mu.Lock()
 	r.last = time.Now()
 	r.mu.Unlock() // the screen asks for the view while it writes
-	text = fmt.Sprintf("%6.1fs  %s", time.Since(r.begun).Seconds(), text)
-	fmt.Fprintln(r.out, foldWords(text, columnsOf(r.out))) //nolint:errcheck // progress that is not read is no fault
+	printTimed(r.out, r.begun, text)
+}
+
+func printTimed(out io.Writer, begun time.Time, text string) {
+	printFolded(out, fmt.Sprintf("%6.1fs  %s", time.Since(begun).Seconds(), text))
 }

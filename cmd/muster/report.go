@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/pool"
 )
@@ -20,7 +20,7 @@ import (
 func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 	if r.Changed == 0 {
 		text := fmt.Sprintf("Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
-		_, err := fmt.Fprintln(s.out, foldWords(text, columnsOf(s.out)))
+		_, err := fmt.Fprintln(s.out, prose.Fold(text, columnsOf(s.out)))
 		return err
 	}
 	t := newTable(s.err)
@@ -30,7 +30,7 @@ func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 	}
 	t.Render()
 	_, err := fmt.Fprintf(s.out, "%s changed something, %d were right; %s sent; %.1fs in all.\n%s",
-		plural(r.Changed, "step"), r.Unchanged, bytesText(sent.Sent), r.Took.Seconds(), sharedText(sent))
+		prose.Plural(r.Changed, "step"), r.Unchanged, prose.Bytes(sent.Sent), r.Took.Seconds(), sharedText(sent))
 	return err
 }
 
@@ -38,9 +38,9 @@ func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 func sharedText(t pool.Transfers) string {
 	switch {
 	case len(t.Faults) > 0:
-		return fmt.Sprintf("Hosts sent each other %s, with %s.\n", bytesText(t.Shared), plural(len(t.Faults), "warning"))
+		return fmt.Sprintf("Hosts sent each other %s, with %s.\n", prose.Bytes(t.Shared), prose.Plural(len(t.Faults), "warning"))
 	case t.Shared > 0:
-		return fmt.Sprintf("Hosts sent each other %s.\n", bytesText(t.Shared))
+		return fmt.Sprintf("Hosts sent each other %s.\n", prose.Bytes(t.Shared))
 	}
 	return ""
 }
@@ -86,7 +86,8 @@ type slotJSON struct {
 	Outcome plan.SlotOutcome `json:"outcome"` // returned, kept or refused
 }
 
-func printReportJSON(out io.Writer, r plan.Report, sent pool.Transfers, have cluster.State) error {
+// newRunJSON returns the document for a run.
+func newRunJSON(r plan.Report, sent pool.Transfers, have cluster.State) runJSON {
 	run := runJSON{
 		Schema: "muster/run/v1", Seconds: seconds(r.Took), Changed: r.Changed, Right: r.Unchanged, BytesSent: sent.Sent,
 		BytesOfNode: sent.Node, BytesShared: sent.Shared, SharingFaults: append([]string{}, sent.Faults...),
@@ -102,7 +103,7 @@ func printReportJSON(out io.Writer, r plan.Report, sent pool.Transfers, have clu
 	for _, s := range r.Slots {
 		run.Slots = append(run.Slots, slotJSON{s.Lane, s.Host, seconds(s.Begin), seconds(s.Wait), seconds(s.Held), s.Outcome})
 	}
-	return printJSON(out, run)
+	return run
 }
 
 // seconds is exact to the millisecond: more would only look exact.

@@ -12,21 +12,28 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/userdir"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/remote"
 )
 
-func newRollingCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var goal cluster.Rolling
+type rollingOptions struct {
+	clusterFlags
+	goal cluster.Rolling
+	set  *pflag.FlagSet
+}
+
+func newRollingCommand() *cobra.Command {
+	var o rollingOptions
 	cmd := &cobra.Command{
 		Use:   "rolling [HOST...] [-- COMMAND...]",
 		Short: "Run a command on all hosts in turn, reboot them, or both",
@@ -40,30 +47,49 @@ func newRollingCommand(s streams) *cobra.Command {
 			"  muster rolling --reboot                      # without a command\n" +
 			"  muster rolling --no-drain w-1 w-2 -- df -h / # disturbs no pods",
 		SuggestFor: []string{"reboot", "restart", "exec"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			goal.Hosts, goal.Command = args, nil
-			if n := cmd.ArgsLenAtDash(); n >= 0 {
-				goal.Hosts, goal.Command = args[:n], args[n:]
-			}
-			if isReboot(goal.Command) {
-				goal.Command, goal.Reboot = nil, cluster.RebootAlways
-			}
-			c, err := flags.open(s, true)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			goal.Ignore, goal.Run = flags.ignore, c.begun.UTC().Format("20060102T150405Z")
-			return c.rolling(cmd.Context(), goal, func(left []string) string { return again(cmd.Flags(), left, args[len(goal.Hosts):]) })
-		},
+		RunE:       o.runE(changes, o.run),
 	}
-	flags.add(cmd)
-	flags.addIgnore(cmd)
-	addDrain(cmd, &goal.Drain)
-	cmd.Flags().StringVar((*string)(&goal.Reboot), "reboot", "", "`when` to reboot a host afterwards: always, or if-required, which is where updates need it or that is not known")
+	o.set = cmd.Flags()
+	o.add(cmd)
+	addIgnore(cmd, &o.ignore)
+	addDrain(cmd, &o.goal.Drain)
+	cmd.Flags().StringVar((*string)(&o.goal.Reboot), "reboot", "", "`when` to reboot a host afterwards: always, or if-required, which is where updates need it or that is not known")
 	cmd.Flags().Lookup("reboot").NoOptDefVal = string(cluster.RebootAlways)
-	cmd.Flags().BoolVar(&goal.NoDrain, "no-drain", false, "leave pods on their nodes, for a command that does not disturb them")
+	cmd.Flags().BoolVar(&o.goal.NoDrain, "no-drain", false, "leave pods on their nodes, for a command that does not disturb them")
 	return cmd
+}
+
+func (o *rollingOptions) run(ctx context.Context, c *session, args []string) error {
+	g := o.goal
+	g.Hosts, g.Ignore, g.Run = args, o.ignore, time.Now().UTC().Format("20060102T150405Z")
+	if n := o.set.ArgsLenAtDash(); n >= 0 {
+		g.Hosts, g.Command = args[:n], args[n:]
+	}
+	command := g.Command
+	if isReboot(command) {
+		g.Command, g.Reboot = nil, cluster.RebootAlways
+	}
+	out, err := newHostOutput(c.err, c.Inventory.Cluster, g)
+	if err != nil {
+		return err
+	}
+	c.onTask = out.event
+	r, err := c.Roll(ctx, g)
+	if left, ok := errors.AsType[*cluster.LeftOutError](err); ok {
+		left.Next = "run `" + again(o.set, left.Hosts, command) + "`"
+	}
+	switch rollout := cluster.RolloutOf(r.Report); {
+	case len(rollout.Left) > 0:
+		err = errors.Join(err, stopped(rollout, again(o.set, rollout.Left, command)))
+	case r.Done:
+		c.say("%s done, %d rebooted (%.0fs)", prose.Plural(len(rollout.Done), "host"), len(rollout.Rebooted), r.Report.Took.Seconds())
+		if out.dir != "" {
+			c.say("the output of each host is in %s", out.dir)
+		}
+	default:
+		os.Remove(out.dir) // if it is empty
+	}
+	return errors.Join(out.err, err)
 }
 
 // isReboot reports whether a command is only a reboot: muster has to know that, to wait for the host.
@@ -79,92 +105,20 @@ func again(flags *pflag.FlagSet, hosts, command []string) string {
 		if value == f.NoOptDefVal {
 			words = append(words, "--"+f.Name)
 		} else {
-			words = append(words, "--"+f.Name+"="+quoted(value))
+			words = append(words, "--"+f.Name+"="+cmdline.Quote(value))
 		}
 	})
 	words = append(words, hosts...)
 	if len(command) > 0 {
-		words = append(words, "--", quoted(command...))
+		words = append(words, "--", cmdline.Quote(command...))
 	}
 	return strings.Join(words, " ")
 }
 
-// quoted returns arguments as a shell reads them.
-func quoted(argv ...string) string {
-	text, err := remote.Quote(argv)
-	if err != nil { // a NUL byte, which no argument has
-		return strings.Join(argv, " ")
-	}
-	return text
-}
-
-// rolling runs a command on hosts in turn. again returns the command line for those that are left.
-func (s *session) rolling(ctx context.Context, g cluster.Rolling, again func(left []string) string) error {
-	if err := s.validate(g, g.Hosts, g.Ignore); err != nil {
-		return untouched(err)
-	}
-	s.LeaveOut = cluster.AbsentOthers(g.Hosts...)
-	have, err := s.observe(ctx, g.Hosts...)
-	if err == nil {
-		s.warnLeftOut(have)
-		have, err = s.AssessDrains(ctx, have)
-	}
-	if err != nil {
-		return untouched(err)
-	}
-	p, err := s.Plan(have, g)
-	if err != nil {
-		return untouched(s.explainUnfit(err))
-	}
-	s.warnRolling(have, g, p)
-	out, err := newHostOutput(s.err, s.Inventory.Cluster, g)
-	if err != nil {
-		return untouched(err)
-	}
-	report, err := s.run(ctx, p, out.event)
-	err = errors.Join(err, out.err)
-	var left error
-	if len(p.LeftOut) > 0 {
-		left = &cluster.LeftOutError{Hosts: p.LeftOut, Next: "run `" + again(p.LeftOut) + "`"}
-	}
-	rollout := cluster.RolloutOf(report)
-	if len(rollout.Left) > 0 {
-		return errors.Join(err, left, &stoppedError{rollout, again(rollout.Left)})
-	}
-	if err != nil {
-		return errors.Join(err, left)
-	}
-	fmt.Fprintf(s.out, "%s done, %d rebooted (%.0fs)\n", plural(len(rollout.Done), "host"), len(rollout.Rebooted), report.Took.Seconds())
-	if out.dir != "" {
-		fmt.Fprintf(s.out, "the output of each host is in %s\n", out.dir)
-	}
-	return left
-}
-
-// warnRolling prints what does not serve while hosts reboot.
-func (s *session) warnRolling(have cluster.State, g cluster.Rolling, p plan.Plan) {
-	const enough = 3 // members of etcd, to do without one
-	for _, h := range s.Inventory.WithRole(inventory.Etcd) {
-		reboots := slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.Host == h.Name && t.Part == all.RollingReboot })
-		if reboots && len(s.Inventory.WithRole(inventory.Etcd)) < enough {
-			text, _ := s.WhileOff(have, h.Name) // the plan has no such host with an error
-			s.warn(text)
-		}
-	}
-	if kept := g.KeptPods(s.Cluster, p); len(kept) > 0 {
-		s.warn(fmt.Sprintf("no other node can take the pods of %s: they end with the reboot, and start again after it", cluster.ShortList(kept)))
-	}
-}
-
-// stoppedError reports a rollout that has not reached all hosts.
-type stoppedError struct {
-	cluster.Rollout
-	again string // the command line for the hosts that are left
-}
-
-func (e *stoppedError) Error() string {
+// stopped describes a rollout that has not reached all hosts. again is the command line for those that are left.
+func stopped(e cluster.Rollout, again string) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "the rollout has stopped: %s done, %d left", plural(len(e.Done), "host"), len(e.Left))
+	fmt.Fprintf(&text, "the rollout has stopped: %s done, %d left", prose.Plural(len(e.Done), "host"), len(e.Left))
 	var cordoned []string
 	for _, h := range e.Stopped {
 		fmt.Fprintf(&text, "\n  %s: %s", h.Host, h.Reason)
@@ -173,14 +127,14 @@ func (e *stoppedError) Error() string {
 			text.WriteString("; it takes no new pods")
 		}
 	}
-	fmt.Fprintf(&text, "\n  next: correct the cause, and go on with the hosts that are left:\n    %s", e.again)
+	fmt.Fprintf(&text, "\n  next: correct the cause, and go on with the hosts that are left:\n    %s", again)
 	if len(cordoned) > 0 {
 		text.WriteString("\n  or return to service as it is:")
 	}
 	for _, name := range cordoned {
 		fmt.Fprintf(&text, "\n    muster maintenance %s off", name)
 	}
-	return text.String()
+	return &interruptedError{text: text.String()}
 }
 
 // hostOutput prints the output of a command, and saves it in a file for each host.
@@ -194,7 +148,7 @@ func newHostOutput(out io.Writer, clusterName string, g cluster.Rolling) (*hostO
 	if len(g.Command) == 0 {
 		return &hostOutput{out: out}, nil
 	}
-	dir, err := stateDir("rolling", clusterName, g.Run)
+	dir, err := userdir.CreateState("rolling", clusterName, g.Run)
 	return &hostOutput{out: out, dir: dir}, err
 }
 
@@ -204,7 +158,7 @@ func (o *hostOutput) event(e plan.Event) {
 		return
 	}
 	for line := range strings.Lines(e.Step.Cause) {
-		fmt.Fprintf(o.out, "%s | %s\n", e.Task.Host, strings.TrimRight(line, "\r\n")) //nolint:errcheck // the file has it, too
+		fmt.Fprintf(o.out, "%s | %s\n", e.Task.Host, strings.TrimRight(line, "\r\n"))
 	}
 	o.err = cmp.Or(o.err, appendTo(filepath.Join(o.dir, e.Task.Host+".log"), e.Step.Cause))
 }

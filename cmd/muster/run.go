@@ -6,13 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
@@ -82,18 +84,18 @@ func newRootCommand(s streams) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add("cluster", newInitCommand(s), newAdoptCommand(s), newJoinCommand(s), newApplyCommand(s), newUndoCommand(s), newRollbackCommand(s), newPhaseCommand(s), newSampleCommand(s), newKubeconfigCommand(s), newSecretsCommand(s), newAddonsCommand(s), newImagesCommand(s), newRemoveCommand(s), newReplaceCommand(s), newMaintenanceCommand(s), newRollingCommand(s), newRestoreCommand(s), newStandbyCommand(s), newResetCommand(s), newSSHSetupCommand(s))
-	add("fleet", newFleetCommand(s), newUICommand(s))
-	add("look", newCheckCommand(s), newPortsCommand(s), newPlanCommand(s), newDriftCommand(s), newHistoryCommand(s), newStatusCommand(s), newDiagnoseCommand(s), newTestCommand(s), newBenchCommand(s), newSupportCommand(s), newExplainCommand(s), newNetnsCommand(s), newCaptureCommand(s), newEtcdCommand(s), newBackupCommand(s), newCertsCommand(s), newVulnerabilitiesCommand(s))
-	add("supply", newInventoryCommand(s), newBundleCommand(s), newLabCommand(s))
-	root.AddCommand(newVersionCommand(s), newVerifyCommand(s))
+	add("cluster", newInitCommand(), newAdoptCommand(), newJoinCommand(), newApplyCommand(), newUndoCommand(), newRollbackCommand(), newPhaseCommand(), newSampleCommand(), newKubeconfigCommand(), newSecretsCommand(), newAddonsCommand(), newImagesCommand(), newRemoveCommand(), newReplaceCommand(), newMaintenanceCommand(), newRollingCommand(), newRestoreCommand(), newStandbyCommand(), newResetCommand(), newSSHSetupCommand())
+	add("fleet", newFleetCommand(), newUICommand())
+	add("look", newCheckCommand(), newPortsCommand(), newPlanCommand(), newDriftCommand(), newHistoryCommand(), newStatusCommand(), newDiagnoseCommand(), newTestCommand(), newBenchCommand(), newSupportCommand(), newExplainCommand(), newNetnsCommand(), newCaptureCommand(), newEtcdCommand(), newBackupCommand(), newCertsCommand(), newVulnerabilitiesCommand())
+	add("supply", newInventoryCommand(), newBundleCommand(), newLabCommand())
+	root.AddCommand(newVersionCommand(), newVerifyCommand())
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w; `%s --help` lists the flags", err, cmd.CommandPath())
 	})
 	refuseUnknown(root)
 	explainArguments(root)
 	foldHelp(root)
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", width)))
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", prose.Width)))
 	return root
 }
 
@@ -139,7 +141,7 @@ func explainArguments(c *cobra.Command) {
 			switch {
 			case len(args) < len(strings.Fields(cmd.Use))-1:
 				return fmt.Errorf("`%s` is incomplete; write `%s`", strings.Join(append([]string{cmd.CommandPath()}, args...), " "), form)
-			case isFile(args[0]) && cmd.Flags().Lookup("file") != nil:
+			case inventoryfile.IsName(args[0]) && cmd.Flags().Lookup("file") != nil:
 				return fmt.Errorf("%s takes no %q: an inventory file is named with -f %s", cmd.CommandPath(), args[0], args[0])
 			}
 			return fmt.Errorf("%s takes no %q: the command is `%s`", cmd.CommandPath(), args[len(args)-1], form)
@@ -155,7 +157,7 @@ func explainArguments(c *cobra.Command) {
 func foldHelp(c *cobra.Command) {
 	paragraphs := strings.Split(c.Long, "\n\n")
 	for i, p := range paragraphs {
-		paragraphs[i] = paragraph(strings.ReplaceAll(p, "\n", " "))
+		paragraphs[i] = prose.Paragraph(strings.ReplaceAll(p, "\n", " "))
 	}
 	c.Long = strings.Join(paragraphs, "\n\n")
 	for _, sub := range c.Commands() {
@@ -163,21 +165,23 @@ func foldHelp(c *cobra.Command) {
 	}
 }
 
-func newVersionCommand(s streams) *cobra.Command {
+func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(s.out, "muster", version.Version)
-			return err
-		},
+		RunE: runE(runVersion),
 	}
+}
+
+func runVersion(_ context.Context, s streams, _ []string) error {
+	_, err := fmt.Fprintln(s.out, "muster", version.Version)
+	return err
 }
 
 // printError shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func printError(s streams, err error) {
-	say := func(text string) { fmt.Fprintln(s.err, foldWords(text, columnsOf(s.err))) }
-	for _, e := range flatten(err) {
+	say := func(text string) { fmt.Fprintln(s.err, prose.Fold(text, columnsOf(s.err))) }
+	for _, e := range errtree.Flatten(err) {
 		say(fmt.Sprint("muster: ", e))
 		var failed *plan.Error
 		if errors.As(e, &failed) {
@@ -189,14 +193,6 @@ func printError(s streams, err error) {
 			}
 		}
 	}
-}
-
-// columnsOf returns the width of a terminal, or 0 for other output.
-func columnsOf(out io.Writer) int {
-	if w, ok := out.(*screen.Writer); ok {
-		return w.Columns()
-	}
-	return 0
 }
 
 // remedyFor says what to do about a failed step.
@@ -218,35 +214,23 @@ func remedyFor(e *plan.Error) string {
 		e.Host, unit)
 }
 
-// flatten takes joined errors apart.
-func flatten(err error) []error {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		var all []error
-		for _, e := range joined.Unwrap() {
-			all = append(all, flatten(e)...)
-		}
-		return all
-	}
-	return []error{err}
-}
-
 func exitCode(err error) int {
 	var coder exitCoder
 	var drift *cluster.DriftError
 	switch {
 	case errors.As(err, &coder):
 		return coder.ExitCode()
-	case is[*cluster.ForeignError](err), is[*cluster.RenamedError](err):
+	case errtree.Has[*cluster.UnfitError](err), errtree.Has[*cluster.ForeignError](err), errtree.Has[*cluster.RenamedError](err):
 		return exitPreflight
 	case cluster.Unreachable(err):
 		return exitUnreachable
-	case is[*plan.Error](err):
+	case errtree.Has[*plan.Error](err):
 		return exitStep
 	case errors.As(err, &drift) && len(drift.Drifted) > 0:
 		return exitDrift
-	case is[*cluster.StaleError](err):
+	case errtree.Has[*cluster.StaleError](err):
 		return exitStale
-	case is[*cluster.LeftOutError](err), drift != nil:
+	case errtree.Has[*cluster.LeftOutError](err), drift != nil:
 		return exitPartial
 	}
 	return exitError
@@ -262,7 +246,19 @@ func firstCode(codes []int) int {
 	return exitOK
 }
 
-func is[T error](err error) bool {
-	var target T
-	return errors.As(err, &target)
+// preflightError says that hosts are not fit.
+type preflightError struct {
+	errors int
+	fixed  bool // leftovers were put aside before
 }
+
+func (e *preflightError) Error() string {
+	changed := "nothing was changed"
+	if e.fixed {
+		changed = "muster has put aside what it could"
+	}
+	return fmt.Sprintf("%s in the way; %s (--ignore CHECK turns one into a warning)", prose.Plural(e.errors, "finding"), changed)
+}
+
+// ExitCode is that of unfit hosts.
+func (e *preflightError) ExitCode() int { return exitPreflight }

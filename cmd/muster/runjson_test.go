@@ -25,7 +25,7 @@ func TestPrintReportJSON(t *testing.T) {
 	}
 	for name, r := range map[string]plan.Report{"run.json": changed, "run-nothing.json": reportOf()} {
 		var out bytes.Buffer
-		if err := printReportJSON(&out, r, pool.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}}); err != nil {
+		if err := encode(&out, "json", newRunJSON(r, pool.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}})); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, name+".golden", out.Bytes())

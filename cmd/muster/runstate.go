@@ -11,6 +11,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -197,7 +198,7 @@ func (r *runState) everyHost(now time.Time, width, room int) []string {
 			continue
 		}
 		indent := strings.Repeat(" ", r.names+6)
-		answer := strings.Split(text.WrapSoft(t.answer, max(width-len(indent), 20)), "\n")
+		answer := prose.Lines(t.answer, max(width-len(indent), 20), "")
 		for _, line := range answer[:min(len(answer), room, 3)] {
 			lines = append(lines, indent+strings.TrimSpace(line))
 			room--
@@ -302,11 +303,11 @@ func (r *runState) summary(now time.Time) string {
 			}
 		}
 	}
-	line := fmt.Sprintf("%d of %s done", done, plural(len(r.tasks), "task"))
+	line := fmt.Sprintf("%d of %s done", done, prose.Plural(len(r.tasks), "task"))
 	if failed > 0 {
 		line += fmt.Sprintf(", %d failed", failed)
 	}
-	return fmt.Sprintf("%s; %d of %s at work; %.0fs", line, busy, plural(len(r.hosts), "host"), now.Sub(r.begun).Seconds())
+	return fmt.Sprintf("%s; %d of %s at work; %.0fs", line, busy, prose.Plural(len(r.hosts), "host"), now.Sub(r.begun).Seconds())
 }
 
 // brief describes the run in one line: how far it is, and the step that takes longest.
@@ -325,15 +326,6 @@ func (r *runState) brief() string {
 		text += "; " + busy[0].Host + " " + busy[0].activity()
 	}
 	return text
-}
-
-// changed returns how many steps have changed something.
-func (r *runState) changed() int {
-	n := 0
-	for _, h := range r.hosts {
-		n += h.changed
-	}
-	return n
 }
 
 // longest describes the steps that take longest, for a log.

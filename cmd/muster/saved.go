@@ -3,8 +3,6 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,52 +10,57 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/plan/saved"
 )
 
 // planOutput is the value of `muster plan -o`: a format, or the file in which the plan is saved.
-type planOutput struct{ format, file string }
+type planOutput struct {
+	format format
+	file   string
+}
 
-func (o *planOutput) String() string { return o.format }
+func (o *planOutput) String() string { return string(o.format) }
 func (o *planOutput) Type() string   { return "format|FILE" }
 
 // Set refuses other plain words, as they are more likely to be meant as formats.
 func (o *planOutput) Set(s string) error {
 	switch {
-	case s == "text" || s == "json":
-		o.format = s
+	case s == "text" || format(s).structured():
+		o.format = format(s)
 	case strings.ContainsAny(s, "./"):
 		o.file = s
 	default:
-		return fmt.Errorf("there are text and json; the name of a file needs a dot or a slash, as in %s.plan", s)
+		return fmt.Errorf("there are text, json and yaml; the name of a file needs a dot or a slash, as in %s.plan", s)
 	}
 	return nil
 }
 
-// save writes a forecast to a file.
-func (s *session) save(f cluster.Forecast, g cluster.Converge, path string) error {
-	p, err := s.Save(f, g)
+// savePlan writes a forecast to a file.
+func savePlan(c *session, f cluster.Forecast, g cluster.Converge, path string) error {
+	p, err := c.Save(f, g)
 	if err != nil {
 		return err
 	}
 	if err := p.Write(path); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.err, "Saved. `muster apply %s` does this, unless something has changed by then.\n", quoted(path))
+	_, err = fmt.Fprintf(c.err, "Saved. `muster apply %s` does this, unless something has changed by then.\n", cmdline.Quote(path))
 	return err
 }
 
 // savedPlan returns the plan that the arguments of `muster apply` name, or nil if they are hosts.
-func (s *session) savedPlan(args []string) (*saved.Plan, error) {
+func savedPlan(c *session, args []string) (*saved.Plan, error) {
 	for _, arg := range args {
-		_, isHost := s.Inventory.Host(arg)
+		_, isHost := c.Inventory.Host(arg)
 		p, err := saved.Read(arg)
 		_, missing := os.Stat(arg)
 		namesFile := strings.Contains(arg, "/") || slices.Contains([]string{".plan", ".json"}, filepath.Ext(arg))
 		switch {
 		case isHost && err == nil:
 			return nil, fmt.Errorf("%s is both a host and a saved plan: write ./%s for the plan, or rename the file", arg, arg)
-		case isHost, isFile(arg) && err != nil, missing != nil && !namesFile:
+		case isHost, inventoryfile.IsName(arg) && err != nil, missing != nil && !namesFile:
 			continue // validate explains those that are no hosts
 		case err != nil:
 			return nil, err
@@ -67,14 +70,4 @@ func (s *session) savedPlan(args []string) (*saved.Plan, error) {
 		return &p, nil
 	}
 	return nil, nil
-}
-
-// applySaved does what a saved plan has, or nothing. The hosts stay locked from the comparison to the end of the run.
-func (s *session) applySaved(ctx context.Context, then saved.Plan, g cluster.Converge, flags runFlags) error {
-	g.Hosts = then.Hosts
-	if err := cluster.Stale(then.Origin.Compare(s.Origin(g))); err != nil {
-		return errors.Join(err, cluster.ErrNothingChanged)
-	}
-	flags.verify = func(have cluster.State, begun bool) error { return s.Verify(ctx, then, have, g, begun) }
-	return s.converge(ctx, g.Hosts, g, flags)
 }

@@ -3,27 +3,34 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/bundle/sbom"
 	"github.com/muster-project/muster/version"
 )
 
-func newBundleSBOMCommand(s streams, choice *bundleChoice) *cobra.Command {
+type bundleSBOMOptions struct{ choice *bundleChoice }
+
+func newBundleSBOMCommand(choice *bundleChoice) *cobra.Command {
+	o := bundleSBOMOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "sbom [PROGRAM...]",
 		Short: "Print a software bill of materials, for scanners",
 		Long: "Prints every program and image of a bundle with its licence, origin and checksum, and the Go modules that\n" +
 			"are linked into it, as CycloneDX JSON. Programs of muster itself that are named as files are added.",
 		Args: cobra.ArbitraryArgs,
-		RunE: func(_ *cobra.Command, programs []string) error {
-			b, err := choice.open()
-			if err != nil {
-				return err
-			}
-			return sbom.Write(s.out, version.Version, b, programs)
-		},
+		RunE: runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
 	return cmd
+}
+
+func (o *bundleSBOMOptions) run(_ context.Context, s streams, programs []string) error {
+	b, err := o.choice.open()
+	if err != nil {
+		return err
+	}
+	return sbom.Write(s.out, version.Version, b, programs)
 }

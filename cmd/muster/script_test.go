@@ -22,7 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"muster": func() {
 		if os.Getenv("IMPATIENT") != "" {
-			healthTime = 5 * time.Second
+			healthTimeout = 5 * time.Second
 		}
 		main()
 	}})

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,44 +15,38 @@ import (
 	"github.com/muster-project/muster/cluster"
 )
 
-func newSecretsCommand(s streams) *cobra.Command {
+func newSecretsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "secrets", Short: "Show and change the key that encrypts Secrets in etcd"}
-	cmd.AddCommand(newSecretsStatusCommand(s), newSecretsRotateCommand(s))
+	cmd.AddCommand(newSecretsStatusCommand(), newSecretsRotateCommand())
 	return cmd
 }
 
-func newSecretsStatusCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
+type secretsStatusOptions struct{ clusterFlags }
+
+func newSecretsStatusCommand() *cobra.Command {
+	var o secretsStatusOptions
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show which keys the API servers use", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := flags.open(s, false)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			c.LeaveOut = cluster.Absent
-			have, err := c.observe(cmd.Context(), c.ControlPlanes()...)
-			if err != nil {
-				return err
-			}
-			if err := c.Runs(have); err != nil {
-				return err
-			}
-			keys := c.Keys(cmd.Context(), have)
-			if output == "json" {
-				return printJSON(s.out, struct {
-					Schema string `json:"schema"`
-					cluster.KeyStatus
-				}{"muster/secrets/v1", keys})
-			}
-			return printKeys(s.out, keys)
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *secretsStatusOptions) run(ctx context.Context, c *session, _ []string) error {
+	have, err := c.running(ctx)
+	if err != nil {
+		return err
+	}
+	keys := c.Keys(ctx, have)
+	if o.output.structured() {
+		return encode(c.out, o.output, struct {
+			Schema string `json:"schema"`
+			cluster.KeyStatus
+		}{"muster/secrets/v1", keys})
+	}
+	return printKeys(c.out, keys)
 }
 
 func printKeys(out io.Writer, keys cluster.KeyStatus) error {
@@ -74,8 +69,10 @@ func printKeys(out io.Writer, keys cluster.KeyStatus) error {
 	return errors.Join(table.Flush(), printLines(out, []string{"", keys.String()}))
 }
 
-func newSecretsRotateCommand(s streams) *cobra.Command {
-	var flags runFlags
+type secretsRotateOptions struct{ clusterFlags }
+
+func newSecretsRotateCommand() *cobra.Command {
+	var o secretsRotateOptions
 	cmd := &cobra.Command{
 		Use:   "rotate",
 		Short: "Encrypt all Secrets with a new key",
@@ -83,21 +80,18 @@ func newSecretsRotateCommand(s streams) *cobra.Command {
 			"No service restarts. It takes about two minutes, as API servers read their keys every minute.\n\n" +
 			"After an interruption the same command continues. Every control plane has to answer.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := flags.open(s, !flags.dryRun)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			if err := c.converge(cmd.Context(), c.ControlPlanes(), cluster.RotateKeys{}, flags); err != nil || flags.dryRun {
-				return err
-			}
-			_, err = fmt.Fprintln(s.err, "All Secrets are encrypted with the new key.")
-			return err
-		},
+		RunE: o.runE(changes, o.run),
 	}
-	flags.clusterFlags.add(cmd)
-	addOutput(cmd, &flags.output)
-	addDryRun(cmd, &flags.dryRun)
+	o.add(cmd)
+	addOutput(cmd, &o.output)
+	o.addDryRun(cmd)
 	return cmd
+}
+
+func (o *secretsRotateOptions) run(ctx context.Context, c *session, _ []string) error {
+	err := c.report(c.RotateKeys(ctx))
+	if err == nil && !o.dryRun {
+		fmt.Fprintln(c.err, "All Secrets are encrypted with the new key.")
+	}
+	return err
 }

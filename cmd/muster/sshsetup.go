@@ -13,42 +13,48 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
-func newSSHSetupCommand(s streams) *cobra.Command {
-	var flags clusterFlags
+type sshSetupOptions struct{ clusterFlags }
+
+func newSSHSetupCommand() *cobra.Command {
+	var o sshSetupOptions
 	cmd := &cobra.Command{
 		Use:   "ssh-setup [HOST...]",
 		Short: "Let your SSH key in on hosts that know only a password",
 		Long: "Shows the keys of hosts that known_hosts does not have and writes them there once you have confirmed them. Asks for a password, once\n" +
 			"for all hosts that have none of your keys, and installs your public key there; makes a key if you have none. Then it tries the key.\n" +
 			"Hosts that let your key in already are left as they are.",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			inv, _, err := readStandalone(flags.file)
-			if err != nil {
-				return err
-			}
-			if err := (&cluster.Cluster{Inventory: inv}).Validate(cluster.Converge{Hosts: names}); err != nil {
-				return err
-			}
-			hosts := inv.Hosts
-			if len(names) > 0 {
-				hosts = slices.DeleteFunc(slices.Clone(hosts), func(h inventory.Host) bool { return !slices.Contains(names, h.Name) })
-			}
-			options, err := sshOptions(s)
-			if err != nil {
-				return err
-			}
-			return sshSetup{s, options}.run(cmd.Context(), hosts)
-		},
+		RunE: runE(o.run),
 	}
-	flags.addFile(cmd)
+	o.addFile(cmd)
 	addSudoPassword(cmd)
 	return cmd
+}
+
+func (o *sshSetupOptions) run(ctx context.Context, s streams, names []string) error {
+	inv, _, err := inventoryfile.ReadInstalled(o.file)
+	if err != nil {
+		return err
+	}
+	if err := (&cluster.Cluster{Inventory: inv}).Validate(cluster.Converge{Hosts: names}); err != nil {
+		return err
+	}
+	hosts := inv.Hosts
+	if len(names) > 0 {
+		hosts = slices.DeleteFunc(slices.Clone(hosts), func(h inventory.Host) bool { return !slices.Contains(names, h.Name) })
+	}
+	options, err := sshOptions(s)
+	if err != nil {
+		return err
+	}
+	return sshSetup{s, options}.run(ctx, hosts)
 }
 
 // sshSetup gets the operator's key into hosts.
@@ -189,7 +195,7 @@ func (s sshSetup) installKey(ctx context.Context, h inventory.Host, password, li
 		return err
 	}
 	refused := s.enter(ctx, h)
-	if kind, _, _ := strings.Cut(line, " "); !is[*ssh.AuthError](refused) || !strings.Contains(kind, "ed25519") {
+	if kind, _, _ := strings.Cut(line, " "); !errtree.Has[*ssh.AuthError](refused) || !strings.Contains(kind, "ed25519") {
 		return installed(refused)
 	}
 	choosingKey.Lock()

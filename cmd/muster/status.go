@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -13,12 +14,16 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newStatusCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output string
-	var keyFiles []string
+type statusOptions struct {
+	clusterFlags
+	keyFiles []string
+}
+
+func newStatusCommand() *cobra.Command {
+	var o statusOptions
 	cmd := &cobra.Command{
 		Use:   "status [HOST...]",
 		Short: "Show how the cluster and its hosts are",
@@ -27,42 +32,43 @@ func newStatusCommand(s streams) *cobra.Command {
 			"and what pods need is tried from there: pods of other nodes, the API, DNS.\n" +
 			"Through the API it tests a write, the admission of a pod, a controller and the scheduler.\n" +
 			"The exit code is 0 if all is well and 1 if not; docs/troubleshooting.md explains what is found.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.openGuest(s, hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			keys, err := keysAtHand(cmd.Context(), keyFiles)
-			if err != nil {
-				return err
-			}
-			stop := c.logPending()
-			st, err := c.Status(cmd.Context())
-			stop()
-			if err != nil {
-				return err
-			}
-			st = st.Only(c.orAll(hosts))
-			c.warnUnlisted(st.Unlisted)
-			err = printAs(s.out, output, st, printStatus)
-			c.checkKey(st.Backup, keys)
-			if err == nil && !st.Healthy {
-				return fmt.Errorf("cluster %s is not healthy", c.Inventory.Cluster)
-			}
-			return err
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	addKeys(cmd, &keyFiles)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addKeys(cmd, &o.keyFiles)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *statusOptions) run(ctx context.Context, c *session, args []string) error {
+	hosts, err := c.hosts(args)
+	if err != nil {
+		return err
+	}
+	keys, err := readKeys(ctx, o.keyFiles)
+	if err != nil {
+		return err
+	}
+	st, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	st = st.Only(hosts)
+	for _, name := range st.Unlisted {
+		c.warn(cluster.UnlistedWarning(name))
+	}
+	err = printAs(c.out, o.output, st, printStatus)
+	c.warn(st.Backup.KeyWarning(keys))
+	if err == nil && !st.Healthy {
+		return fmt.Errorf("cluster %s is not healthy", c.Inventory.Cluster)
+	}
+	return err
 }
 
 // printStatus prints whether the cluster is healthy and would survive the loss of a
 // control plane, then the control plane, the hosts, what is wrong and what to do.
 func printStatus(out io.Writer, st cluster.Status) error {
-	if _, err := fmt.Fprintln(out, wrap("", verdict(st))); err != nil {
+	if _, err := fmt.Fprintln(out, prose.Wrap("", verdict(st))); err != nil {
 		return err
 	}
 	if err := printControlPlane(out, st); err != nil {
@@ -92,7 +98,7 @@ func printStatus(out io.Writer, st cluster.Status) error {
 	var below strings.Builder
 	for _, h := range st.Hosts {
 		if len(h.Units) > 0 {
-			below.WriteString("\n" + wrap("", h.Name+": not running: "+strings.Join(h.Units, ", ")))
+			below.WriteString("\n" + prose.Wrap("", h.Name+": not running: "+strings.Join(h.Units, ", ")))
 		}
 		for _, f := range h.Findings {
 			if hosts := with[findingText("", f)]; hosts[0] == h.Name {
@@ -116,15 +122,12 @@ func podCells(p *cluster.Pod) table.Row {
 	return table.Row{"start", fmt.Sprintf("%d of %d", p.Nodes, p.Of), yes[p.API], yes[p.DNS]}
 }
 
-// width is the usual one of a terminal.
-const width = 80
-
 // findingText returns a finding after what it is about, which may be empty.
 func findingText(about string, f diagnose.Finding) string {
 	parts := slices.DeleteFunc([]string{about, f.Link, f.Says}, func(part string) bool { return part == "" })
-	lines := wrap("", strings.Join(parts, ": "))
+	lines := prose.Wrap("", strings.Join(parts, ": "))
 	for _, line := range f.Evidence {
-		lines += wrap("    ", line)
+		lines += prose.Wrap("    ", line)
 	}
-	return lines + wrap("  ", "next: "+f.Remedy)
+	return lines + prose.Wrap("  ", "next: "+f.Remedy)
 }

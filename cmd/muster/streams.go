@@ -3,8 +3,15 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"io"
+	"os"
 
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 )
 
@@ -26,4 +33,35 @@ func unwrap(w io.Writer) io.Writer {
 		return s.Raw()
 	}
 	return w
+}
+
+// runE returns the function of a command that calls run with the command's streams.
+func runE(run func(context.Context, streams, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return run(cmd.Context(), streams{in: cmd.InOrStdin(), out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}, args)
+	}
+}
+
+// printFolded prints a text and a newline. On a terminal it breaks lines between words.
+func printFolded(out io.Writer, text string) { fmt.Fprintln(out, prose.Fold(text, columnsOf(out))) }
+
+// warn prints a warning, unless it is empty.
+func (s streams) warn(text string) {
+	if text != "" {
+		printFolded(s.err, "warning: "+text)
+	}
+}
+
+// columnsOf returns the width of a terminal, or 0 for other output.
+func columnsOf(out io.Writer) int {
+	if w, ok := out.(*screen.Writer); ok {
+		return w.Columns()
+	}
+	return 0
+}
+
+// isTerminal reports whether a stream, as muster got it, is a terminal.
+func isTerminal(out io.Writer) bool {
+	f, ok := out.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -23,5 +23,5 @@ func TestCommandsThatConnectTakeTheSudoPassword(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(newRootCommand(silent()))
+	walk(newRootCommand(streams{}))
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,15 +14,19 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster/support"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newSupportCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var to string
+type supportOptions struct {
+	clusterFlags
+	to string
+}
+
+func newSupportCommand() *cobra.Command {
+	var o supportOptions
 	cmd := &cobra.Command{
 		Use:   "support [HOST...]",
 		Short: "Collect what others need to help, in one file without secrets",
@@ -29,29 +34,28 @@ func newSupportCommand(s streams) *cobra.Command {
 			"Without names these are all hosts, or in a large cluster the control planes and those that are not well, up to 20. " +
 			"The command also works if the API or hosts do not answer, and names what is missing.\n\n" +
 			"Private keys, tokens, passwords and the data of Secrets are replaced before anything is written. Addresses, host names and the names of objects are not: read the file before you publish it.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.openGuest(s, hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			a, err := c.Support(cmd.Context(), hosts)
-			stop()
-			if err != nil {
-				return err
-			}
-			name := fmt.Sprintf("muster-support-%s-%s", c.Inventory.Cluster, c.begun.UTC().Format("20060102-150405"))
-			path := cmp.Or(to, name+".tar.gz")
-			if err := printSupport(s.out, a, path); err != nil {
-				return err
-			}
-			return writeSupport(a, path, name, c.begun)
-		},
+		RunE: o.runE(visits, o.run),
 	}
-	flags.add(cmd)
-	cmd.Flags().StringVar(&to, "to", "", "`file` to write (default muster-support-CLUSTER-TIME.tar.gz in the current directory)")
+	o.add(cmd)
+	cmd.Flags().StringVar(&o.to, "to", "", "`file` to write (default muster-support-CLUSTER-TIME.tar.gz in the current directory)")
 	return cmd
+}
+
+func (o *supportOptions) run(ctx context.Context, c *session, hosts []string) error {
+	if _, err := c.hosts(hosts); err != nil {
+		return err
+	}
+	begun := time.Now()
+	a, err := c.Support(ctx, hosts)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("muster-support-%s-%s", c.Inventory.Cluster, begun.UTC().Format("20060102-150405"))
+	path := cmp.Or(o.to, name+".tar.gz")
+	if err := printSupport(c.out, a, path); err != nil {
+		return err
+	}
+	return writeSupport(a, path, name, begun)
 }
 
 // printSupport prints what the archive has, one line for the same file of all hosts, and what is missing.
@@ -80,18 +84,18 @@ func printSupport(out io.Writer, a *support.Archive, path string) error {
 	t := newTable(out)
 	t.AppendHeader(table.Row{"CONTENT", "FILES", "SIZE", "ABOUT"})
 	for _, r := range rows {
-		t.AppendRow(table.Row{r.name, r.files, bytesText(r.size), r.about})
+		t.AppendRow(table.Row{r.name, r.files, prose.Bytes(r.size), r.about})
 	}
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 4, WidthMax: 30, WidthMaxEnforcer: text.WrapSoft}})
+	t.SetColumnConfigs([]table.ColumnConfig{{Number: 4, WidthMax: 30, WidthMaxEnforcer: prose.Fill}})
 	t.Render()
 	var below strings.Builder
 	for i, m := range a.Missing() {
 		if i == 0 {
 			below.WriteString("\nMissing:\n")
 		}
-		below.WriteString(wrap("  ", m))
+		below.WriteString(prose.Wrap("  ", m))
 	}
-	below.WriteString("\n" + wrap("", "Secrets are masked; addresses and names are not. The file, which only you can read, is "+path))
+	below.WriteString("\n" + prose.Wrap("", "Secrets are masked; addresses and names are not. The file, which only you can read, is "+path))
 	_, err := io.WriteString(out, below.String())
 	return err
 }

@@ -4,21 +4,20 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/plan/history"
 )
 
-func newUndoCommand(s streams) *cobra.Command {
-	var flags runFlags
-	var dry bool
+type undoOptions struct{ clusterFlags }
+
+func newUndoCommand() *cobra.Command {
+	var o undoOptions
 	cmd := &cobra.Command{
 		Use:   "undo",
 		Short: "Restore what the last run has changed",
@@ -28,72 +27,26 @@ func newUndoCommand(s streams) *cobra.Command {
 			"The inventory file is not changed: take the change out of it, or the next `muster apply` makes it again.",
 		SuggestFor: []string{"revert"},
 		Args:       cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := flags.open(s, !dry)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			c.Pool.Guest = true // another muster-node would be a change of its own
-			c.LeaveOut = func(h inventory.Host, err error) bool {
-				return cluster.Absent(h, err) || errors.Is(err, pool.ErrNotInstalled)
-			}
-			return c.undoLast(cmd.Context(), flags, dry)
-		},
+		RunE:       o.runE(changes, o.run),
 	}
-	flags.clusterFlags.add(cmd)
-	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "print what would be undone, and change nothing")
+	o.add(cmd)
+	o.addYes(cmd)
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print what would be undone, and change nothing")
 	return cmd
 }
 
-func (s *session) undoLast(ctx context.Context, flags runFlags, dry bool) error {
-	have, p, err := s.planUndo(ctx)
-	if err != nil {
-		return untouched(err)
+func (o *undoOptions) run(ctx context.Context, c *session, _ []string) error {
+	r, err := c.Undo(ctx, func(runs []history.Run, steps plan.Report) {
+		for _, r := range slices.Backward(runs) {
+			c.say("%s", describeRun(r))
+		}
+		if len(steps.Tasks) == 0 {
+			c.say("Nothing of this is left to undo.")
+		}
+		fmt.Fprint(c.out, describeChanges(steps, true, columnsOf(c.out)))
+	})
+	if r.Done {
+		c.say("Undone: %s changed something. %s is not changed: if it still has the change, take it out, or the next `muster apply` makes it again.", prose.Plural(r.Report.Changed, "step"), c.File)
 	}
-	var partial error
-	if len(p.LeftOut) > 0 {
-		partial = &cluster.LeftOutError{Hosts: p.LeftOut, Next: "run `muster undo` again"}
-	}
-	for _, r := range slices.Backward(have.Undo.Runs) {
-		fmt.Fprintln(s.out, describeRun(r))
-	}
-	if len(p.Tasks) == 0 {
-		_, err := fmt.Fprintln(s.out, "Nothing of this is left to undo.")
-		return errors.Join(err, partial)
-	}
-	preview, err := s.Preview(ctx, p)
-	if err != nil {
-		return untouched(err)
-	}
-	if _, err := fmt.Fprint(s.out, describeChanges(preview, true, columnsOf(s.out))); err != nil || dry {
-		return errors.Join(err, partial)
-	}
-	s.warnDisruption(have, p)
-	if partial != nil {
-		s.warn("whether the run can be undone on " + cluster.ShortList(p.LeftOut) + " is not known")
-	}
-	if err := s.confirm(ctx, flags.yes, "This undoes "+plural(len(have.Undo.Runs), "run")+"."); err != nil {
-		return err
-	}
-	report, err := s.run(ctx, p)
-	if err != nil {
-		return errors.Join(err, partial)
-	}
-	_, err = fmt.Fprintln(s.out, paragraph(fmt.Sprintf("Undone: %s changed something. %s is not changed: if it still has the change, take it out, or the next `muster apply` makes it again.",
-		plural(report.Changed, "step"), s.file)))
-	return errors.Join(err, partial)
-}
-
-func (s *session) planUndo(ctx context.Context) (cluster.State, plan.Plan, error) {
-	have, err := s.observe(ctx)
-	if errors.Is(err, pool.ErrOtherRelease) {
-		err = errors.Join(err, errors.New("an undo needs the bundle that the hosts have: name it with --bundle. If that is of an earlier muster, run `muster plan` first, which replaces only muster-node"))
-	}
-	if err != nil {
-		return have, plan.Plan{}, err
-	}
-	s.warnLeftOut(have)
-	return s.assessed(ctx, have, cluster.Undo{})
+	return err
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 
@@ -11,9 +12,11 @@ import (
 	"github.com/muster-project/muster/release"
 )
 
+type verifyOptions struct{ signers string }
+
 // newVerifyCommand is `muster verify`, for the next release of muster.
-func newVerifyCommand(s streams) *cobra.Command {
-	var signers string
+func newVerifyCommand() *cobra.Command {
+	var o verifyOptions
 	cmd := &cobra.Command{
 		Use:   "verify [DIRECTORY]",
 		Short: "Check the files of a downloaded release",
@@ -21,29 +24,31 @@ func newVerifyCommand(s streams) *cobra.Command {
 			"key is part of muster: a release that was checked once checks the next one. README.md has the same check\n" +
 			"without muster.",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			keys := release.Keys()
-			if signers != "" {
-				text, err := os.ReadFile(signers)
-				if err != nil {
-					return fmt.Errorf("read the public keys of releases: %w", err)
-				}
-				keys = release.ParseSigners(string(text))
-			}
-			checked, err := release.Check(cmd.Context(), append(args, ".")[0], keys)
-			if err != nil {
-				return err
-			}
-			for _, name := range checked.Files {
-				fmt.Fprintln(s.out, name+": OK")
-			}
-			for _, name := range checked.Absent {
-				fmt.Fprintln(s.err, name+": not in this directory")
-			}
-			fmt.Fprintln(s.out, "signed with the key", checked.Key)
-			return nil
-		},
+		RunE: runE(o.run),
 	}
-	cmd.Flags().StringVar(&signers, "signers", "", "`file` with other public keys, as ssh-keygen has them for allowed signers")
+	cmd.Flags().StringVar(&o.signers, "signers", "", "`file` with other public keys, as ssh-keygen has them for allowed signers")
 	return cmd
+}
+
+func (o *verifyOptions) run(ctx context.Context, s streams, args []string) error {
+	keys := release.Keys()
+	if o.signers != "" {
+		text, err := os.ReadFile(o.signers)
+		if err != nil {
+			return fmt.Errorf("read the public keys of releases: %w", err)
+		}
+		keys = release.ParseSigners(string(text))
+	}
+	checked, err := release.Check(ctx, append(args, ".")[0], keys)
+	if err != nil {
+		return err
+	}
+	for _, name := range checked.Files {
+		fmt.Fprintln(s.out, name+": OK")
+	}
+	for _, name := range checked.Absent {
+		fmt.Fprintln(s.err, name+": not in this directory")
+	}
+	fmt.Fprintln(s.out, "signed with the key", checked.Key)
+	return nil
 }

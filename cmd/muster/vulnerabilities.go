@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,37 +15,41 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-func newVulnerabilitiesCommand(s streams) *cobra.Command {
-	var flags clusterFlags
-	var output, database string
+type vulnerabilitiesOptions struct {
+	clusterFlags
+	database string
+}
+
+func newVulnerabilitiesCommand() *cobra.Command {
+	var o vulnerabilitiesOptions
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed programs",
 		Long: "List the known vulnerabilities of the programs that are installed on hosts and of the modules that these\n" +
 			"consist of, with the version that fixes each one, and what to do. They come from the Go vulnerability\n" +
 			"database. A program need not call the vulnerable function of a module.\n" +
 			"The exit code is 0 if there are none and 1 if there are some; docs/versions.md has more.",
-		RunE: func(cmd *cobra.Command, hosts []string) error {
-			c, err := flags.openFor(s, cluster.Converge{Hosts: hosts}, hosts...)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			stop := c.logPending()
-			v, err := c.Vulnerabilities(cmd.Context(), database, c.orAll(hosts))
-			stop()
-			if err != nil {
-				return err
-			}
-			err = printAs(s.out, output, v, printVulnerabilities)
-			return errors.Join(err, vulnerable(v))
-		},
+		RunE: o.runE(reads, o.run),
 	}
-	flags.add(cmd)
-	addDatabase(cmd, &database)
-	addOutput(cmd, &output)
+	o.add(cmd)
+	addDatabase(cmd, &o.database)
+	addOutput(cmd, &o.output)
 	return cmd
+}
+
+func (o *vulnerabilitiesOptions) run(ctx context.Context, c *session, args []string) error {
+	hosts, err := c.hosts(args)
+	if err != nil {
+		return err
+	}
+	v, err := c.Vulnerabilities(ctx, o.database, hosts)
+	if err != nil {
+		return err
+	}
+	err = printAs(c.out, o.output, v, printVulnerabilities)
+	return errors.Join(err, vulnerable(v))
 }
 
 func addDatabase(cmd *cobra.Command, database *string) {
@@ -58,7 +63,7 @@ func vulnerable(v cluster.Vulnerabilities) error {
 		return fmt.Errorf("the programs of cluster %s have %s", v.Cluster, vulnerabilityCount(v))
 	}
 	if len(v.Unknown) > 0 {
-		return fmt.Errorf("the programs of %s are not known", plural(len(v.Unknown), "host"))
+		return fmt.Errorf("the programs of %s are not known", prose.Plural(len(v.Unknown), "host"))
 	}
 	return nil
 }
@@ -85,18 +90,18 @@ func printVulnerabilities(out io.Writer, v cluster.Vulnerabilities) error {
 		if found.Fixed != "" {
 			fixed = "fixed in " + found.Fixed
 		}
-		text.WriteString(wrap("", strings.Join(append([]string{found.ID}, found.Aliases...), " ")+": "+found.Summary))
-		text.WriteString(wrap("  ", fmt.Sprintf("%s %s, %s", found.Module, found.Version, fixed)))
+		text.WriteString(prose.Wrap("", strings.Join(append([]string{found.ID}, found.Aliases...), " ")+": "+found.Summary))
+		text.WriteString(prose.Wrap("  ", fmt.Sprintf("%s %s, %s", found.Module, found.Version, fixed)))
 		for _, p := range found.Programs {
-			text.WriteString(wrap("    ", path.Base(p.Path)+" on "+strings.Join(p.Hosts, ", ")))
+			text.WriteString(prose.Wrap("    ", path.Base(p.Path)+" on "+strings.Join(p.Hosts, ", ")))
 		}
-		text.WriteString(wrap("  ", "next: "+vulnerabilityRemedy(found)) + "\n")
+		text.WriteString(prose.Wrap("  ", "next: "+vulnerabilityRemedy(found)) + "\n")
 	}
 	for _, u := range v.Unknown {
-		text.WriteString(wrap("", u.Host+": "+u.Problem) + "\n")
+		text.WriteString(prose.Wrap("", u.Host+": "+u.Problem) + "\n")
 	}
 	if !v.Database.IsZero() {
-		text.WriteString(wrap("", "The database was last changed on "+v.Database.UTC().Format(time.DateOnly)+"."))
+		text.WriteString(prose.Wrap("", "The database was last changed on "+v.Database.UTC().Format(time.DateOnly)+"."))
 	}
 	_, err := io.WriteString(out, text.String())
 	return err

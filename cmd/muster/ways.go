@@ -3,31 +3,19 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 )
-
-// tryPorts has hosts connect to each other's ports, and logs that they do if it takes
-// long.
-func (s *session) tryPorts(ctx context.Context, have cluster.State, hosts ...string) (cluster.State, error) {
-	defer logNames(func() []string { return s.orAll(hosts) }, pendingAfter, silence, func(names string) {
-		fmt.Fprintf(s.err, "%6.1fs  waiting for %s to reach each other's ports\n", time.Since(s.begun).Seconds(), names) //nolint:errcheck // progress that is not read is no fault
-	})()
-	return s.TryPorts(ctx, have, hosts...)
-}
 
 // maxPairs is how many hosts are shown with all their ways; of more, only the
 // pairs with a blocked one are.
@@ -66,8 +54,8 @@ func printWays(out io.Writer, hosts []string, tried, blocked []facts.Way) error 
 		t.AppendRow(table.Row{p.from, p.to, strings.Join(open[p], ", "), strings.Join(closed[p], ", ")})
 	}
 	t.SetColumnConfigs([]table.ColumnConfig{
-		{Number: 3, WidthMax: 20, WidthMaxEnforcer: text.WrapSoft},
-		{Number: 4, WidthMax: 30, WidthMaxEnforcer: text.WrapSoft},
+		{Number: 3, WidthMax: 20, WidthMaxEnforcer: prose.Fill},
+		{Number: 4, WidthMax: 30, WidthMaxEnforcer: prose.Fill},
 	})
 	t.Render()
 	_, err := fmt.Fprintln(out)
@@ -82,33 +70,5 @@ func firewallNote(inv inventory.Inventory, have cluster.State) string {
 	if len(hosts) == 0 {
 		return ""
 	}
-	return paragraph("ufw or firewalld is active on "+cluster.ShortList(hosts)+": muster opens the ports there at the next init, join or apply.") + "\n\n"
-}
-
-// putAside puts aside what a check finds on hosts and muster can put aside.
-func (s *session) putAside(ctx context.Context, hosts []string) error {
-	have, err := s.observe(ctx, hosts...)
-	if err != nil {
-		return untouched(err)
-	}
-	p, err := s.Plan(have, cluster.PutAside{Hosts: hosts})
-	var busy *cluster.InUseError
-	if errors.As(err, &busy) {
-		fmt.Fprintln(s.err, busy)
-	} else if err != nil {
-		return err
-	}
-	if len(p.Tasks) == 0 {
-		return nil
-	}
-	report, err := s.run(ctx, p)
-	if err != nil {
-		return err
-	}
-	for _, t := range report.Tasks {
-		for _, step := range t.Task.Steps {
-			fmt.Fprintf(s.err, "%s: %s\n", t.Task.Host, step)
-		}
-	}
-	return nil
+	return prose.Paragraph("ufw or firewalld is active on "+cluster.ShortList(hosts)+": muster opens the ports there at the next init, join or apply.") + "\n\n"
 }

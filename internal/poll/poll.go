@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 )
 
@@ -87,4 +88,23 @@ func Within(ctx context.Context, timeout time.Duration, report func(waitsFor str
 		}
 		return false, nil
 	})
+}
+
+// Every calls do at each interval. stop ends that, and waits for a running call.
+func Every(interval time.Duration, do func()) (stop func()) {
+	end, ended := make(chan struct{}), make(chan struct{})
+	tick := time.NewTicker(interval)
+	go func() {
+		defer close(ended)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				do()
+			case <-end:
+				return
+			}
+		}
+	}()
+	return sync.OnceFunc(func() { close(end); <-ended })
 }

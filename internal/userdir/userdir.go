@@ -24,8 +24,20 @@ func Backups(cluster string) (string, error) {
 	return filepath.Join(data, "backups", cluster), err
 }
 
-// State returns the directory of logs and locks.
-func State() (string, error) { return xdg("XDG_STATE_HOME", "state") }
+// State returns the path of a directory for logs, locks or labs.
+func State(names ...string) (string, error) {
+	dir, err := xdg("XDG_STATE_HOME", "state")
+	return filepath.Join(append([]string{dir}, names...)...), err
+}
+
+// CreateState is State, and creates the directory.
+func CreateState(names ...string) (string, error) {
+	dir, err := State(names...)
+	if err != nil {
+		return "", err
+	}
+	return dir, os.MkdirAll(dir, 0o700)
+}
 
 // xdg returns muster's directory in the one that an XDG variable names, or in its default below ~/.local.
 func xdg(variable, local string) (string, error) {

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory/schema"
 )
 
@@ -102,22 +103,8 @@ func (d *Draft) LeftLines(width int) []string {
 	return lines
 }
 
-// wrap breaks a text into lines of at most so many characters, as far as its words allow. All but the first are indented.
 func wrap(text string, width int, indent string) []string {
-	var lines []string
-	line := ""
-	for _, word := range strings.Fields(printable(text)) {
-		switch {
-		case line == "":
-			line = word
-		case len(line)+1+len(word) > width:
-			lines = append(lines, line)
-			line = indent + word
-		default:
-			line += " " + word
-		}
-	}
-	return append(lines, line)
+	return prose.Lines(printable(text), width, indent)
 }
 
 // printable returns a text of another file or a machine as it can be in a comment.

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cluster
 
 import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,27 +20,16 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// backupInventory returns the inventory of the backup.
-func backupInventory(a *backup.Archive) (inventory.Inventory, error) {
-	text, err := readBackup(a, templates.InventoryPath)
-	if err != nil {
-		return inventory.Inventory{}, err
-	}
-	inv, err := inventory.ParseStored(text)
-	if err != nil {
-		return inv, fmt.Errorf("the inventory of the backup: %w", err)
-	}
-	return inv, nil
-}
-
-// extractInventory writes the inventory of the backup to path, with the files that it refers to.
-// It is not used at once: its hosts may still run, and the new machines have other addresses.
-func extractInventory(s streams, a *backup.Archive, path string, kube kubeconfigFlags) error {
+// ExtractInventory writes the inventory of the backup to path, with the files that it refers to.
+// It is not used at once: its hosts may still run, and the new machines have other addresses. events has
+// what was written, and what a person has to read before.
+func ExtractInventory(a *backup.Archive, path string, kube Kubeconfig, events func(Event)) error {
 	inv, err := backupInventory(a)
 	if err != nil {
 		return err
 	}
-	if err := checkAuthor(s, a, inv.Cluster, kube); err != nil {
+	c := &Cluster{Inventory: inv, Options: Options{Events: events}}
+	if err := c.checkAuthor(a, kube); err != nil {
 		return err
 	}
 	text, err := readBackup(a, templates.InventoryPath)
@@ -53,7 +41,7 @@ func extractInventory(s streams, a *backup.Archive, path string, kube kubeconfig
 		return err
 	}
 	for _, f := range files {
-		if err := extractReferred(s.out, f, path); err != nil {
+		if err := c.extractReferred(f, path); err != nil {
 			return fmt.Errorf("write %s of the backup's inventory: %w", f.Path, err)
 		}
 	}
@@ -67,8 +55,8 @@ func extractInventory(s streams, a *backup.Archive, path string, kube kubeconfig
 	if len(inv.Backup.Copies) > 0 {
 		next += "for a drill, remove backup.copies from it: the backups of the drill would be the newest ones there\n"
 	}
-	_, err = io.WriteString(s.out, next)
-	return err
+	c.emit(EventAchieved, strings.TrimSpace(next))
+	return nil
 }
 
 // referredFiles returns the files that the inventory of the backup refers to, with their content.
@@ -91,14 +79,14 @@ func referredFiles(a *backup.Archive, inv inventory.Inventory) ([]inventory.Text
 	return slices.DeleteFunc(all, func(f inventory.TextFile) bool { return f.Path == "" || f.Text == "" }), nil
 }
 
-// extractReferred writes a file of the inventory at path, and prints where. If it cannot have its own
+// extractReferred writes a file of the inventory at path, and reports where. If it cannot have its own
 // name, it is written beside the inventory, with a name that depends only on its content.
-func extractReferred(out io.Writer, f inventory.TextFile, path string) error {
+func (c *Cluster) extractReferred(f inventory.TextFile, path string) error {
 	dir := filepath.Dir(path)
 	created, refused := createBelow(dir, f, filepath.Base(path))
 	if refused == nil {
 		if created {
-			fmt.Fprintf(out, "wrote %s\n", filepath.Join(dir, f.Path))
+			c.emit(EventAchieved, "wrote "+filepath.Join(dir, f.Path))
 		}
 		return nil
 	}
@@ -106,8 +94,8 @@ func extractReferred(out io.Writer, f inventory.TextFile, path string) error {
 	if err := atomicfile.Write(filepath.Join(dir, name), 0o644, []byte(f.Text)); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(out, "wrote %s instead of %s (%v): to use it, write %s there in %s\n", filepath.Join(dir, name), f.Path, refused, name, path)
-	return err
+	c.emit(EventAchieved, fmt.Sprintf("wrote %s instead of %s (%v): to use it, write %s there in %s", filepath.Join(dir, name), f.Path, refused, name, path))
+	return nil
 }
 
 // createBelow creates a file below dir, unless it is there with the same content. The author of a

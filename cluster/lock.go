@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cluster
 
 import (
 	"crypto/sha256"
@@ -13,16 +13,6 @@ import (
 	"github.com/muster-project/muster/internal/userdir"
 	"github.com/muster-project/muster/inventory"
 )
-
-// stateDir creates a directory for the logs of a command, or for locks.
-func stateDir(names ...string) (string, error) {
-	state, err := userdir.State()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(append([]string{state}, names...)...)
-	return dir, os.MkdirAll(dir, 0o700)
-}
 
 // lockLocally refuses to change a cluster that another process of this user and computer is changing. A host waits
 // minutes for such a lock, which may be that of a lost connection, so two commands that begin together would each lock some
@@ -48,7 +38,7 @@ func lockLocally(inv inventory.Inventory) (unlock func(), err error) {
 
 // lockFile opens the file of a cluster's lock; nil if that is not possible. Clusters may have the same name.
 func lockFile(inv inventory.Inventory) *os.File {
-	dir, err := stateDir("locks")
+	dir, err := userdir.CreateState("locks")
 	control := inv.WithRole(inventory.ControlPlane)
 	if err != nil || len(control) == 0 {
 		return nil

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cluster
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubeconfig"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
@@ -70,8 +71,8 @@ func authority(t *testing.T) (cert, key []byte) {
 func TestAuthorsOfBackups(t *testing.T) {
 	known, knownKey := authority(t)
 	other, otherKey := authority(t)
-	kube := kubeconfigFlags{path: filepath.Join(t.TempDir(), "config")}
-	if _, err := kubeconfig.Merge(kube.path, kubeconfig.Entry{Name: "demo", Server: "https://192.0.2.1:6443", CA: known}, false); err != nil {
+	kube := Kubeconfig{Path: filepath.Join(t.TempDir(), "config")}
+	if _, err := kubeconfig.Merge(kube.Path, kubeconfig.Entry{Name: "demo", Server: "https://192.0.2.1:6443", CA: known}, false); err != nil {
 		t.Fatal(err)
 	}
 	both := slices.Concat(other, known)
@@ -93,7 +94,8 @@ func TestAuthorsOfBackups(t *testing.T) {
 			files[phases.PKI(pki.Kubernetes.Of(test.rotated).KeyFile())] = knownKey
 		}
 		var got bytes.Buffer
-		if err := checkAuthor(streams{err: &got}, archiveOf(t, test.of, files), test.inventory, kube); err != nil {
+		c := Cluster{Inventory: inventory.Inventory{Cluster: test.inventory}, Options: Options{Events: func(e Event) { fmt.Fprint(&got, "warning: ", e.Text) }}}
+		if err := c.checkAuthor(archiveOf(t, test.of, files), kube); err != nil {
 			fmt.Fprint(&got, "error: ", err)
 		}
 		if !strings.HasPrefix(got.String(), test.want) || test.want == "" && got.Len() > 0 {
@@ -116,7 +118,7 @@ func TestBackupsWriteOnlyBelowTheInventory(t *testing.T) {
 ssh: {knownHosts: ~/.profile}, hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]}`, strings.Join(refused, ", ")),
 	})
 	var out bytes.Buffer
-	if err := extractInventory(streams{out: &out, err: &out}, a, filepath.Join(dir, "muster.yaml"), kubeconfigFlags{path: filepath.Join(outside, "config")}); err != nil {
+	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), Kubeconfig{Path: filepath.Join(outside, "config")}, func(e Event) { fmt.Fprintln(&out, e.Text) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{outside + "/absolute", outside + "/linked", dir + "/../above", dir + "/.ssh"} {

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/muster-project/muster/kubeconfig"
+	"github.com/muster-project/muster/pki"
+)
+
+// Kubeconfig is the entry of a cluster in the operator's kubeconfig.
+type Kubeconfig struct {
+	Path    string // the default is that of kubectl
+	Context string // the default is the name of the cluster
+	Use     bool   // makes it the current context
+}
+
+func (k *Kubeconfig) defaults(cluster string) error {
+	if k.Context = cmp.Or(k.Context, cluster); k.Path != "" {
+		return nil
+	}
+	home, err := os.UserHomeDir()
+	k.Path = kubeconfig.Path(os.Getenv("KUBECONFIG"), home)
+	return err
+}
+
+// MergeKubeconfig adds the login of an administrator to a kubeconfig. It returns the entry with its defaults, and
+// whether the file has changed.
+func (c *Cluster) MergeKubeconfig(ctx context.Context, k Kubeconfig) (_ Kubeconfig, changed bool, err error) {
+	if err := k.defaults(c.Inventory.Cluster); err != nil {
+		return k, false, err
+	}
+	entry, err := c.Credentials(ctx, k.Path, k.Context)
+	if err == nil {
+		changed, err = kubeconfig.Merge(k.Path, entry, k.Use)
+	}
+	return k, changed, err
+}
+
+// forget takes the cluster out of the operator's kubeconfig.
+func (c *Cluster) forget(kube Kubeconfig, ca []byte) error {
+	if err := kube.defaults(c.Inventory.Cluster); err != nil {
+		return err
+	}
+	names, err := kubeconfig.Remove(kube.Path, ca)
+	if err != nil {
+		return fmt.Errorf("take the cluster out of your kubeconfig: %w", err)
+	}
+	for _, name := range names {
+		c.emit(EventAchieved, fmt.Sprintf("context %s is no longer in %s", name, kube.Path))
+	}
+	return nil
+}
+
+// ownKubeconfig returns the operator's kubeconfig if its certificate is of the former CA.
+func (c *Cluster) ownKubeconfig(ctx context.Context, s State, own Kubeconfig) (string, error) {
+	if err := own.defaults(c.Inventory.Cluster); err != nil {
+		return "", err
+	}
+	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
+	if err != nil {
+		return "", err
+	}
+	cert, _, err := kubeconfig.Existing(own.Path, own.Context, ca)
+	if err != nil || cert == nil || pki.SignedBy(cert, ca, s.IssuerAfter(pki.New)) {
+		return "", err
+	}
+	return own.Path, nil
+}
+
+// forgetFormerCA has the operator's kubeconfig trust the new CA only. Its login stays as it is.
+func (c *Cluster) forgetFormerCA(ctx context.Context, own Kubeconfig) {
+	var names []string
+	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
+	if err == nil {
+		err = own.defaults(c.Inventory.Cluster)
+	}
+	if err == nil {
+		names, err = kubeconfig.Trust(own.Path, ca)
+	}
+	if err != nil {
+		c.warn(fmt.Sprintf("your kubeconfig still trusts the former CA, run `muster kubeconfig`: %v", err))
+	} else if len(names) > 0 {
+		c.emit(EventAchieved, fmt.Sprintf("%s no longer trusts the former CA", own.Path))
+	}
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/muster-project/muster/phases/adopt"
+	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/upgrade"
+)
+
+// Result is how far a workflow has got.
+type Result struct {
+	Before State
+	Plan   plan.Plan
+	// Question describes what the plan destroys. It is nil if the workflow has ended before, or has none.
+	Question *Question
+	// Report has the times since Open.
+	Report plan.Report
+	// Done reports whether the plan has run to its end. An error is then about hosts that were left out, or a later test.
+	Done bool
+	// Differences are those of hosts that were reset.
+	Differences Differences
+}
+
+// ValidateChecks returns an error for each name that no check has.
+func ValidateChecks(checks []string) error {
+	var errs []error
+	for _, name := range checks {
+		if !slices.Contains(preflight.Names(), name) && !slices.ContainsFunc(append(upgrade.Explain(), adopt.Explain()...), func(c preflight.Explanation) bool { return c.Name == name }) {
+			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; a finding has the name of its check, and `muster check --list` lists those of hosts", name))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// unchanged adds to an error that the workflow has not begun.
+func unchanged(err error) error { return errors.Join(err, ErrNothingChanged) }
+
+// orAll returns hosts, or all of the inventory if there are none.
+func (c *Cluster) orAll(hosts []string) []string {
+	if len(hosts) == 0 {
+		return c.Names()
+	}
+	return hosts
+}
+
+// observeFor validates a goal, asks the named hosts, or all, and warns of those that are left out.
+func (c *Cluster) observeFor(ctx context.Context, g Goal, hosts ...string) (State, error) {
+	if err := c.Validate(g); err != nil {
+		return State{}, err
+	}
+	s, err := c.observe(ctx, hosts...)
+	if err == nil {
+		c.warnLeftOut(s)
+	}
+	return s, err
+}
+
+func (c *Cluster) warnLeftOut(s State) {
+	for _, name := range slices.Sorted(maps.Keys(s.LeftOut)) {
+		c.warn(fmt.Sprintf("%s is left out: %v", name, s.LeftOut[name]))
+	}
+	if s.Nodes != nil && s.NoRevocations != nil {
+		c.warn(fmt.Sprintf("whose certificates are refused is not known, and stays as it is: %v", s.NoRevocations))
+	}
+}
+
+// survey asks the named hosts, or all, for what preflight's checks need.
+func (c *Cluster) survey(ctx context.Context, hosts ...string) (State, error) {
+	if c.retired != nil {
+		return State{}, c.retired
+	}
+	s, err := c.observe(ctx, hosts...)
+	if err != nil {
+		return s, err
+	}
+	if len(s.Facts) == 0 && len(s.LeftOut) > 0 { // no plan can be made
+		return s, s.Unreachable(slices.Sorted(maps.Keys(s.LeftOut))...)
+	}
+	c.warnLeftOut(s)
+	if s.NoNodes != nil && len(s.APIServers) > 0 {
+		c.warn("an API server answers, but does not list the nodes: " + s.NoNodes.Error())
+	}
+	if !s.New(c.Names()) && !c.AddsEvents(s) { // a host of the cluster has had its checks
+		return s, nil
+	}
+	return c.tryPorts(ctx, s, hosts...)
+}
+
+func (c *Cluster) tryPorts(ctx context.Context, s State, hosts ...string) (State, error) {
+	defer c.watch("waiting for %s to reach each other's ports", func() []string { return c.orAll(hosts) })()
+	return c.TryPorts(ctx, s, hosts...)
+}
+
+// planned is Assess and Plan.
+func (c *Cluster) planned(ctx context.Context, s State, g Goal) (r Result, err error) {
+	if r.Before, err = c.Assess(ctx, s, g); err == nil {
+		r.Plan, err = c.Plan(r.Before, g)
+	}
+	return r, err
+}
+
+// prepare plans a goal that installs programs on the named hosts, or all.
+func (c *Cluster) prepare(ctx context.Context, g Goal, hosts ...string) (Result, error) {
+	s, err := c.survey(ctx, hosts...)
+	if err == nil {
+		err = c.chooseBackupKey(s, !c.Options.DryRun)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return c.planned(ctx, s, g)
+}
+
+// reach plans a goal, and runs the plan.
+func (c *Cluster) reach(ctx context.Context, s State, g Goal) (Result, error) {
+	r, err := c.planned(ctx, s, g)
+	if err != nil {
+		return r, err
+	}
+	return c.execute(ctx, r)
+}
+
+// execute runs the plan of a result, unless this is a dry run.
+func (c *Cluster) execute(ctx context.Context, r Result) (Result, error) {
+	if c.Options.DryRun || len(r.Plan.Tasks) == 0 {
+		r.Done = !c.Options.DryRun
+		return r, nil
+	}
+	if err := c.Pool.Connect(ctx, r.Plan.Hosts()); err != nil {
+		return r, unchanged(err)
+	}
+	c.send(Event{Kind: EventRunStarted, Plan: r.Plan})
+	defer c.send(Event{Kind: EventRunEnded})
+	before := time.Since(cmp.Or(c.opened, time.Now()))
+	r.Differences = Differences{}
+	report, err := c.run(ctx, r.Plan, func(e plan.Event) {
+		r.Differences.Event(e)
+		c.send(Event{Kind: EventTask, Task: e})
+	})
+	r.Report, r.Done = report.Since(before), err == nil
+	return r, errors.Join(err, c.Settle(ctx))
+}
+
+// Settle calls End if ctx has ended, and waits for at most 10 seconds; see Options.Abandon. Workflows do that themselves.
+func (c *Cluster) Settle(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(cmp.Or(c.Options.Abandon, context.WithoutCancel(ctx)), 10*time.Second)
+	defer cancel()
+	return c.End(ctx, func(host string) { c.emit(EventHostEnded, host) })
+}
+
+func (c *Cluster) healthTimeout() time.Duration {
+	return cmp.Or(c.Options.HealthTimeout, DefaultHealthTimeout)
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/plan/saved"
+)
+
+// Init installs the cluster, tests a pod on every node, and creates the first backup. Errors of the checks in
+// ignore are warnings.
+func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
+	c.LeaveOut = nil
+	r, err := c.install(ctx, Converge{Ignore: ignore})
+	if err != nil || !r.Done {
+		return r, err
+	}
+	if all, _, _ := c.Backups(ctx); len(all) > 0 {
+		return r, nil
+	}
+	if created, err := c.CreateBackup(ctx); err != nil { // the cluster works
+		c.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
+	} else {
+		c.note(fmt.Sprintf("The first backup is on %s, and was restored to test it.", created.On))
+	}
+	return r, nil
+}
+
+// Join adds hosts of the inventory to the running cluster, and tests a pod on each.
+func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (Result, error) {
+	c.LeaveOut = AbsentOthers(hosts...)
+	return c.install(ctx, Converge{Hosts: hosts, Ignore: ignore})
+}
+
+func (c *Cluster) install(ctx context.Context, g Converge) (Result, error) {
+	r, err := c.apply(ctx, change{Converge: g, installs: true})
+	if !r.Done {
+		return r, err
+	}
+	defer c.watch("testing pods on %s", func() []string { return c.orAll(g.Hosts) })()
+	pods, failed := c.TestPods(ctx, r.Before, PodTest{
+		Hosts: g.Hosts, Timeout: c.healthTimeout(), Report: func(fault string) { c.emit(EventProgress, "pods do not work yet: "+fault) },
+	})
+	if len(pods.Passed) > 0 && failed == nil {
+		c.emit(EventProgress, fmt.Sprintf("test pods on %s start, and reach other pods, the API and DNS", prose.Plural(len(pods.Passed), "node")))
+	}
+	if pods.Untested != "" && failed == nil {
+		c.emit(EventProgress, "pods were not tested: "+pods.Untested)
+	}
+	return r, errors.Join(failed, err)
+}
+
+// ApplyOptions are the options of Apply.
+type ApplyOptions struct {
+	Converge
+	// All changes nothing unless every host can be reached. Otherwise the error is a *LeftOutError.
+	All bool
+	// Saved limits the run to exactly this plan; the error is a *StaleError otherwise. It may be nil.
+	Saved *saved.Plan
+}
+
+// Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
+func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
+	if c.LeaveOut = Absent; o.All {
+		c.LeaveOut = nil
+	}
+	if o.Saved != nil {
+		o.Hosts = o.Saved.Hosts
+		if err := Stale(o.Saved.Origin.Compare(c.Origin(o.Converge))); err != nil {
+			return Result{}, unchanged(err)
+		}
+	}
+	if slices.Contains(o.DeleteData, catalogue.Logs) {
+		c.note("Logs that were not delivered stay in the buffer of each node (/var/lib/muster-logs by default): delete its files there.")
+	}
+	return c.apply(ctx, change{Converge: o.Converge, saved: o.Saved})
+}
+
+// change is a goal, and how the workflows that converge hosts differ.
+type change struct {
+	Converge
+	installs bool // also hosts that have joined get the warnings of preflight
+	running  bool // the cluster has to exist
+	saved    *saved.Plan
+	begin    func() error // is called after all checks and questions; may be nil
+}
+
+func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
+	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g.Converge)); err != nil {
+		return Result{}, err
+	}
+	r, err := c.prepareChange(ctx, g, false)
+	if err != nil {
+		return r, unchanged(err)
+	}
+	if err := c.reviewChange(ctx, r, g); err != nil || c.Options.DryRun {
+		return r, err
+	}
+	var etcd Result
+	if c.UpgradesEtcd(r.Before, g.Converge) {
+		if etcd, err = c.reach(ctx, r.Before, UpgradeEtcd{}); err != nil {
+			return etcd, errors.Join(err, errors.New("the upgrade of etcd is not complete: `muster apply` continues it, and `muster rollback --etcd BUNDLE` undoes it"))
+		}
+		c.note(fmt.Sprintf("All members have etcd %s.", r.Before.Etcd.Bundle))
+		if r, err = c.prepareChange(ctx, g, true); err != nil {
+			return r, fmt.Errorf("etcd was upgraded, and the other changes have not begun: %w", err)
+		}
+	}
+	r, err = c.execute(ctx, r)
+	r.Report.Changed += etcd.Report.Changed
+	r.Report.Unchanged += etcd.Report.Unchanged
+	if err != nil {
+		return r, errors.Join(err, LeftOut(r.Plan), c.Unfinished(r.Before, g.Converge))
+	}
+	c.warnUnlisted(r.Before)
+	return r, LeftOut(r.Plan)
+}
+
+// prepareChange plans a change. The hosts stay locked from the comparison with a saved plan to the end of the run.
+func (c *Cluster) prepareChange(ctx context.Context, g change, begun bool) (Result, error) {
+	r, err := c.prepare(ctx, g.Converge, g.Hosts...)
+	if err == nil && g.running {
+		err = c.Runs(r.Before)
+	}
+	if err == nil && g.saved != nil {
+		err = c.Verify(ctx, *g.saved, r.Before, g.Converge, begun)
+	}
+	return r, err
+}
+
+// reviewChange reports what a change means, and asks its questions.
+func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
+	s := r.Before
+	if hosts := slices.DeleteFunc(slices.Clone(c.orAll(g.Hosts)), func(name string) bool { return !g.installs && !s.New([]string{name}) }); len(hosts) > 0 {
+		c.found(c.Warnings(s, hosts, g.Ignore))
+	}
+	c.announce(s, g.Converge)
+	c.NoteLosses(s, r.Plan)
+	c.warn(Disruption(s, r.Plan))
+	var err error
+	switch loses := Reinstalls(r.Plan); {
+	case c.Options.DryRun:
+		return nil
+	case loses != "":
+		err = c.ask(ctx, Question{Text: loses + "."})
+	case len(s.Applied.TakesAway()) > 0 && !g.Restored && g.saved == nil: // which were reviewed
+		err = c.ask(ctx, Question{Text: "This applies " + c.File + ".", Optional: true})
+	}
+	if err != nil || g.begin == nil {
+		return err
+	}
+	return g.begin()
+}
+
+// applyGoal is apply for other goals that converge hosts, without a question.
+func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Result, error) {
+	if err := c.Validate(g); err != nil {
+		return Result{}, err
+	}
+	r, err := c.prepare(ctx, g, hosts...)
+	if err != nil {
+		return r, unchanged(err)
+	}
+	if r.Question = (&Question{Losses: r.Plan.Losses}); c.Options.DryRun {
+		c.noteApplied(r.Before.Applied)
+		return r, nil
+	}
+	c.NoteLosses(r.Before, r.Plan)
+	c.warn(Disruption(r.Before, r.Plan))
+	if loses := Reinstalls(r.Plan); loses != "" {
+		return r, unchanged(errors.New(loses + ": run `muster apply` first"))
+	}
+	r, err = c.execute(ctx, r)
+	c.warnUnlisted(r.Before)
+	return r, errors.Join(err, LeftOut(r.Plan))
+}
+
+// RotateKeys encrypts all Secrets with a new key.
+func (c *Cluster) RotateKeys(ctx context.Context) (Result, error) {
+	c.LeaveOut = nil
+	return c.applyGoal(ctx, RotateKeys{}, c.ControlPlanes()...)
+}
+
+// RunSample runs a Deployment, and waits until its Service answers on every node.
+func (c *Cluster) RunSample(ctx context.Context) (Result, error) {
+	c.LeaveOut = Absent
+	s, err := c.observeFor(ctx, Sample{})
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := c.reach(ctx, s, Sample{})
+	return r, cmp.Or(err, LeftOut(r.Plan))
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/plan"
+)
+
+// Check returns the state of the named hosts, or all, and what preflight finds in it. The control planes are asked
+// too, as each host has to reach them. Hosts that do not answer are left out.
+func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (State, []preflight.Finding, error) {
+	if err := cmp.Or(c.retired, ValidateChecks(ignore), c.Validate(Converge{Hosts: hosts})); err != nil {
+		return State{}, nil, err
+	}
+	hosts, c.LeaveOut = c.orAll(hosts), func(inventory.Host, error) bool { return true }
+	s, err := c.observe(ctx, hosts...)
+	if err == nil {
+		s, err = c.tryPorts(ctx, s, hosts...)
+	}
+	if err != nil {
+		return s, nil, err
+	}
+	c.note(c.AnnounceEncapsulation(s))
+	return s, c.Findings(s, hosts, ignore), nil
+}
+
+// PutAside puts aside what other clusters have left on the named hosts, or all, unless it is in use.
+func (c *Cluster) PutAside(ctx context.Context, hosts ...string) (Result, error) {
+	g := PutAside{c.orAll(hosts)}
+	if c.LeaveOut = nil; c.retired != nil {
+		return Result{}, c.retired
+	}
+	s, err := c.observeFor(ctx, g, g.Hosts...)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	r, err := c.planned(ctx, s, g)
+	if errtree.Has[*InUseError](err) {
+		c.note(err.Error())
+	} else if err != nil {
+		return r, err
+	}
+	return c.execute(ctx, r)
+}
+
+// PreviewApply returns what Apply would change, and changes nothing. For a plan that is saved, it may create
+// the key of the backups.
+func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Forecast, err error) {
+	if err := cmp.Or(c.retired, ValidateChecks(g.Ignore)); err != nil {
+		return f, err
+	}
+	defer func(key string) { c.BackupKey = key }(c.BackupKey) // a key that is not saved must not encrypt backups
+	c.LeaveOut = Absent
+	s, err := c.observeFor(ctx, g, g.Hosts...)
+	if err == nil && s.New(c.Names()) { // as Apply does, whose plan depends on it
+		s, err = c.TryPodAddresses(ctx, s, g.Hosts...)
+	}
+	if err == nil {
+		s, err = c.Assess(ctx, s, g)
+	}
+	if err == nil {
+		err = c.chooseBackupKey(s, save)
+	}
+	if err == nil {
+		f, err = c.Forecast(ctx, s, g)
+	}
+	if err != nil {
+		return f, err
+	}
+	if !errtree.Has[*UnfitError](f.Obstacle) { // which has the findings
+		c.announce(s, g)
+	}
+	c.warn(Reinstalls(f.Plan))
+	c.warnUnlisted(s)
+	return f, nil
+}
+
+// announce reports what an upgrade does, and what it interrupts.
+func (c *Cluster) announce(s State, g Converge) {
+	c.warn(c.Inventory.API.OIDC.Warning())
+	upgrade, findings := c.Announce(s, g)
+	for _, text := range []string{c.AnnounceEncapsulation(s), c.AnnounceSize(s, g), c.AnnounceEtcd(s, g), upgrade} {
+		c.note(prose.Paragraph(text))
+	}
+	c.found(findings)
+}
+
+// NoteLosses sends events with what a plan destroys, and with what the inventory takes away from the one that was applied last.
+func (c *Cluster) NoteLosses(s State, p plan.Plan) {
+	c.note(listLosses("Lost by this change:", p.Losses))
+	c.noteApplied(s.Applied)
+}
+
+// noteApplied reports how the inventory relates to the one that was applied last. a may be nil.
+func (c *Cluster) noteApplied(a *Applied) {
+	if a == nil {
+		return
+	}
+	if a.Problem != "" {
+		c.warn(fmt.Sprintf("%s is not compared with the inventory that was applied last: %s", c.File, a.Problem))
+	}
+	if a.Outdated {
+		c.warn(fmt.Sprintf("%s is outdated: a newer inventory was applied %s", c.File, a.Origin()))
+	}
+	if len(a.TakesAway()) == 0 {
+		return
+	}
+	text := fmt.Sprintf("Compared with the inventory that was applied %s, this one takes away:", a.Origin())
+	for _, one := range a.TakesAway() {
+		text += "\n  - " + one
+	}
+	c.note(text)
+}
+
+func (c *Cluster) warnUnlisted(s State) {
+	for _, name := range Unlisted(c.Inventory, s.Nodes, s.Members) {
+		c.warn(UnlistedWarning(name))
+	}
+}
+
+// UnlistedWarning returns what to do about a host that the inventory lacks: it runs on, and no command looks after it.
+func UnlistedWarning(host string) string {
+	return fmt.Sprintf("%s is part of the cluster and not in the inventory: add it to the file again, and `muster remove %[1]s` takes it out of the cluster;"+
+		" if its machine will never answer, `muster remove --dead %[1]s` does", host)
+}

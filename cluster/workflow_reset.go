@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"filippo.io/age"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/pool"
+)
+
+// ResetOptions are the options of Reset.
+type ResetOptions struct {
+	// DeleteBackups saves no backup on this computer: the reset cannot be undone.
+	DeleteBackups bool
+	Keys          []age.Identity // that test the saved backup; empty means DefaultKeys
+	Kubeconfig    Kubeconfig     // from which the cluster is removed
+}
+
+// Reset deletes the cluster after a question, and returns the hosts to their state before the install. It first saves
+// the backups on this computer, and returns them, the newest first. Hosts that cannot be reached are errors, and do
+// not stop the others.
+func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []SavedBackup, err error) {
+	c.LeaveOut = NotConnected
+	if r, err = c.planFor(ctx, Reset{}); err != nil {
+		return r, nil, unchanged(err)
+	}
+	s := r.Before
+	question, err := c.resetQuestion(ctx, s, o)
+	if err != nil {
+		return r, nil, unchanged(err)
+	}
+	keys, _ := orDefaultKeys(o.Keys) // KeyWarning reports a missing one
+	if !o.DeleteBackups {
+		r.Plan.Losses = slices.DeleteFunc(r.Plan.Losses, func(l plan.Loss) bool { return l.Kind == plan.LossBackups })
+		c.warn((&Backup{Entry: backup.Entry{Recipients: s.BackupRecipients()}}).KeyWarning(keys))
+	}
+	if unlisted := Unlisted(c.Inventory, s.Nodes, s.Members); len(unlisted) > 0 {
+		c.warn(fmt.Sprintf("%s lacks hosts of the cluster, which are not reset: %s", c.File, ShortList(unlisted)))
+	}
+	if ok, err := c.consent(ctx, &r, question); !ok {
+		return r, nil, err
+	}
+	if !o.DeleteBackups {
+		var whole bool
+		if saved, whole = c.keepBackups(ctx, s, keys); ctx.Err() != nil {
+			err = unchanged(context.Cause(ctx))
+		} else if !whole {
+			err = c.ask(ctx, Question{Text: "Reset nevertheless?", Optional: true})
+		}
+		if err != nil {
+			return r, saved, err
+		}
+	}
+	// The entries of the kubeconfig are found by the CA, which the reset deletes.
+	ca, noCA := c.Pool.Authority(ctx, pki.Kubernetes)
+	r, err = c.execute(ctx, r)
+	if err = errors.Join(err, notReset(s)); err == nil && noCA == nil {
+		err = c.forget(o.Kubeconfig, ca)
+	}
+	return r, saved, err
+}
+
+// resetQuestion describes the cluster, so that it is not taken for another one of the same name.
+func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (string, error) {
+	serves := "Its API does not answer."
+	if stock, err := c.Stock(ctx, s); err != nil {
+		c.warn(err.Error())
+	} else if stock != nil {
+		serves = fmt.Sprintf("It serves %s and %s.", prose.Plural(stock.Pods, "pod"), prose.Plural(stock.Volumes, "volume"))
+	}
+	backups := "Its backups on these hosts are deleted, too."
+	if !o.DeleteBackups {
+		dir, err := userdir.Backups(c.Inventory.Cluster)
+		if err != nil {
+			return "", err
+		}
+		backups = fmt.Sprintf("Its backups are saved in %s first; they have neither images nor the content of volumes.", dir)
+	}
+	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, the volumes of local-path included: %s.\n%s\n%s",
+		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), ShortList(c.withAddresses(c.Names())), serves, backups), nil
+}
+
+// notReset returns an error for each host that a reset left out.
+func notReset(s State) error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(s.LeftOut)) {
+		errs = append(errs, &pool.HostError{Host: name, Err: fmt.Errorf("%w; it was NOT reset: run the same command again once it can be reached", s.LeftOut[name])})
+	}
+	return errors.Join(errs...)
+}
+
+// keepBackups saves the backups before a reset. It warns unless a restore can undo the reset.
+func (c *Cluster) keepBackups(ctx context.Context, s State, keys []age.Identity) (saved []SavedBackup, whole bool) {
+	dir, err := userdir.Backups(c.Inventory.Cluster)
+	if err == nil {
+		c.note("saving the backups")
+		saved, err = c.SaveBackups(ctx, s, dir, keys)
+	}
+	if len(saved) > 0 {
+		c.note(fmt.Sprintf("%s saved in %s", prose.Plural(len(saved), "backup"), dir))
+	}
+	if err != nil && ctx.Err() == nil {
+		c.warn(irreversible + err.Error())
+	}
+	return saved, err == nil
+}
+
+const irreversible = "this reset may be impossible to undo: "
+
+// saveBeforeReset is keepBackups for a program that runs the plan of a reset itself.
+func (c *Cluster) saveBeforeReset(ctx context.Context) {
+	keys, _ := DefaultKeys() // SaveBackups reports a missing key
+	if s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Names()); err != nil {
+		c.warn(irreversible + err.Error())
+	} else if saved, _ := c.keepBackups(ctx, s, keys); len(saved) > 0 {
+		c.warn("`muster restore` continues the cluster from " + saved[0].Path)
+	}
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/leave"
+)
+
+// RestoreOptions are the options of Restore.
+type RestoreOptions struct {
+	Ignore []string // checks whose errors are warnings
+	// Untested allows a backup that has failed its test.
+	Untested bool
+	// Kubeconfig has the CA by which the author of the backup is verified.
+	Kubeconfig Kubeconfig
+}
+
+// Restore replaces the cluster by that of a backup, on its hosts or on new ones, after a question. Afterwards Inventory
+// lacks the control planes that could not be reached.
+func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptions) (Result, error) {
+	if !a.Manifest.Restorable && !o.Untested {
+		return Result{}, unchanged(fmt.Errorf("the backup could not be restored when it was created: %s; use another backup, or --untested to try it", a.Manifest.Problem))
+	}
+	if err := c.checkAuthor(a, o.Kubeconfig); err != nil {
+		return Result{}, unchanged(err)
+	}
+	former, err := backupInventory(a)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	r, err := c.planRestore(ctx, a, former, o.Ignore)
+	if err != nil {
+		return r, unchanged(err)
+	}
+	if ok, err := c.consent(ctx, &r, restoreQuestion(a.Manifest, r.Before)); !ok {
+		return r, err
+	}
+	if r, err = c.execute(ctx, r); err != nil {
+		return r, err
+	}
+	return c.joinOthers(ctx, r.Before, o.Ignore)
+}
+
+// planRestore plans the beginning of the cluster on one or two hosts. former is the inventory of the backup's cluster.
+func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (r Result, err error) {
+	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore}
+	g.EncryptionKeys, err = encryptionKeys(a)
+	if err := cmp.Or(err, ValidateChecks(ignore), c.Validate(g)); err != nil {
+		return r, err
+	}
+	c.Pool.Files, c.LeaveOut = RestoredFiles(a), Absent
+	s, err := c.survey(ctx)
+	if err == nil && len(g.Recipients) == 0 {
+		err = c.chooseBackupKey(s, !c.Options.DryRun)
+	}
+	if err != nil {
+		return r, err
+	}
+	if lost := LostAddons(former, c.Inventory); len(lost) > 0 {
+		c.warn(fmt.Sprintf("the backup has add-ons that are switched off, as %s does not have them: %s", c.File, strings.Join(lost, ", ")))
+	}
+	return c.planned(ctx, s, g)
+}
+
+// joinOthers has the other hosts join a cluster that was restored from a state.
+func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string) (Result, error) {
+	c.note("the cluster has the state of the backup; the other hosts join it")
+	rest, absent := c.WithoutAbsent(before)
+	*c = *rest
+	r, err := c.applyRestored(ctx, ignore)
+	if err != nil {
+		return r, err
+	}
+	for _, name := range absent {
+		c.emit(EventAchieved, fmt.Sprintf("next: muster replace %s, once its machine was erased or replaced", name))
+	}
+	return r, nil
+}
+
+func (c *Cluster) applyRestored(ctx context.Context, ignore []string) (Result, error) {
+	r, err := c.apply(ctx, change{Converge: Converge{Ignore: ignore, Drain: leave.Drain{Timeout: DefaultDrainTimeout}, Restored: true}})
+	return r, errtree.Without(err, ErrNothingChanged)
+}
+
+// restoreQuestion says what is lost.
+func restoreQuestion(m backup.Manifest, s State) string {
+	made := m.Created
+	question := fmt.Sprintf("This ends cluster %s as it is now, and begins it again with its state of %s, %s ago. What was written since then is lost.",
+		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.Ago(time.Since(made)))
+	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
+		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the former state, and control planes are left out.", strings.Join(away, ", "))
+	}
+	if s.NoRevocations != nil {
+		question += " Machines that left the cluster after the backup get their access back: `muster remove --dead` ends it again."
+	}
+	return question
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/inventory"
+)
+
+func TestWayBackNamesTheBackup(t *testing.T) {
+	t.Setenv("MUSTER_INVENTORY", "")
+	now := time.Date(2026, 12, 25, 12, 0, 0, 0, time.Local)
+	var all []Backup
+	for i, m := range []backup.Manifest{
+		{Kubernetes: "1.37.3", Restorable: true}, {Kubernetes: "1.37.3", Emulated: "1.36"},
+		{Kubernetes: "1.37.3", Emulated: "1.36", Restorable: true}, {Kubernetes: "1.36.8", Restorable: true},
+	} {
+		m.Created = now.Add(-time.Duration(i) * 6 * time.Hour)
+		all = append(all, Backup{On: "cp-2", Entry: backup.Entry{Manifest: m, Backup: backup.File{Name: fmt.Sprintf("b%d.backup", i)}}})
+	}
+	inv := inventory.Inventory{Kubernetes: "1.36.8"}
+	got := wayBack(inv, "muster.yaml", all, now)
+	const commands = "\n  muster backup download b2.backup\n  set `kubernetes: 1.36.8` in muster.yaml\n  muster restore b2.backup"
+	if !strings.HasSuffix(got, commands) || !strings.Contains(strings.ReplaceAll(got, "\n", " "), "on cp-2, of 2026-12-25 00:00, 12 h ago") {
+		t.Errorf("got %s", got)
+	}
+	if got := wayBack(inv, "prod.yaml", all[:2], now); !strings.HasPrefix(got, "No control plane") || !strings.HasSuffix(got, "muster restore -f prod.yaml FILE") {
+		t.Errorf("without a backup: %s", got)
+	}
+}
