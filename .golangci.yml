@@ -89,7 +89,7 @@ linters:
         linters: [errcheck]
       # The contract of these stands on the interfaces in step.go, once.
       - path: ^plan/step/
-        text: (Touches|Within) should have comment
+        text: (Touches|Within|Depends|OnNodes|UnitNames|Requests|Reset) should have comment
         linters: [revive]
       - path: (_test\.go|test/[^/]*\.go)$
         linters: [bodyclose, forbidigo]

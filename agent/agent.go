@@ -285,7 +285,7 @@ func (e applier) undo(ctx context.Context, s step.Undo, done bool) error {
 	if err := e.report(s, step.Started, nil); err != nil {
 		return err
 	}
-	if _, last := s.(step.RemoveMuster); !done && !last {
+	if !done && !step.Unrecorded.Of(s) {
 		_ = e.task.Change(ctx, e.host(), s) // a host with a full disk can be reset, too
 	}
 	left, err := e.agent.undo(ctx, s)

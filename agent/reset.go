@@ -39,47 +39,72 @@ func (a *Agent) undo(ctx context.Context, s step.Undo) (left []string, err error
 			step.JournalPath, StateDir)
 	}
 	a.removed = remover{}
-	err = a.undoPart(ctx, s, entries)
+	err = s.Reset(ctx, resetter{a, entries})
 	return a.notRestored(), err
 }
 
-func (a *Agent) undoPart(ctx context.Context, s step.Undo, entries []Entry) error {
-	switch s := s.(type) {
-	case step.StopUnits:
-		return a.stopUnits(ctx, entries)
-	case step.RestoreProtections:
-		return a.restoreProtections(ctx, entries)
-	case step.ReplayJournal:
-		if s.Install {
-			entries = installed(entries)
-		}
-		return a.replay(ctx, entries)
-	case step.StartFormerUnits:
-		return errors.Join(a.forgetUnits(ctx), a.startUnits(ctx, entries))
-	case step.Compare:
-		if adopted(entries) {
-			a.notef("%s", afterAdoption)
-			return nil
-		}
-		return a.compare(ctx)
-	case step.RemoveMuster:
-		return a.removeSelf(ctx, s.OwnDirs())
-	}
-	if !startedUnits(entries) {
+// resetter is the step.Resetter for the entries of a journal.
+type resetter struct {
+	*Agent
+	entries []Entry
+}
+
+func (r resetter) StopUnits(ctx context.Context) error { return r.stopUnits(ctx, r.entries) }
+
+func (r resetter) EndProcesses(ctx context.Context, groups []string) error {
+	if !startedUnits(r.entries) {
 		return nil
 	}
-	switch s := s.(type) {
-	case step.EndProcesses:
-		return a.endProcesses(ctx, s.Groups)
-	case step.CleanUp:
-		return a.cleanUp(ctx, s)
-	case step.Unmount:
-		return a.unmount(ctx, s.Below, adopted(entries))
-	case step.RemoveNetwork:
-		a.unloadBridgeFilter(ctx, entries)
-		return a.removeNetwork(ctx, s)
+	return r.endProcesses(ctx, groups)
+}
+
+func (r resetter) CleanUp(ctx context.Context, s step.CleanUp) error {
+	if !startedUnits(r.entries) {
+		return nil
 	}
-	return fmt.Errorf("a reset cannot execute steps of type %T", s)
+	return r.cleanUp(ctx, s)
+}
+
+func (r resetter) Unmount(ctx context.Context, below []string) error {
+	if !startedUnits(r.entries) {
+		return nil
+	}
+	return r.unmount(ctx, below, adopted(r.entries))
+}
+
+func (r resetter) RemoveNetwork(ctx context.Context, s step.RemoveNetwork) error {
+	if !startedUnits(r.entries) {
+		return nil
+	}
+	r.unloadBridgeFilter(ctx, r.entries)
+	return r.removeNetwork(ctx, s)
+}
+
+func (r resetter) RestoreProtections(ctx context.Context) error {
+	return r.restoreProtections(ctx, r.entries)
+}
+
+func (r resetter) ReplayJournal(ctx context.Context, install bool) error {
+	if install {
+		r.entries = installed(r.entries)
+	}
+	return r.replay(ctx, r.entries)
+}
+
+func (r resetter) StartFormerUnits(ctx context.Context) error {
+	return errors.Join(r.forgetUnits(ctx), r.startUnits(ctx, r.entries))
+}
+
+func (r resetter) Compare(ctx context.Context) error {
+	if adopted(r.entries) {
+		r.notef("%s", afterAdoption)
+		return nil
+	}
+	return r.compare(ctx)
+}
+
+func (r resetter) RemoveMuster(ctx context.Context, dirs []string) error {
+	return r.removeSelf(ctx, dirs)
 }
 
 // startedUnits reports whether muster has started units of a cluster on the host. If not,

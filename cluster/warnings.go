@@ -107,11 +107,8 @@ func (e nodeEvents) of(nodes ...string) []string {
 
 // dependsOn returns the nodes whose Events may explain why a step waits; empty is all. Without ok none do.
 func dependsOn(s step.Step) (nodes []string, ok bool) {
-	switch s := s.(type) {
-	case step.NodeReady:
-		return []string{s.Node}, true
-	case step.Rollout, step.Resolves:
-		return nil, true
+	if c, is := s.(step.NodeCondition); is {
+		return c.OnNodes(), true
 	}
 	return nil, false
 }

@@ -43,44 +43,42 @@ func first(ctx context.Context, chain []link) *Finding {
 	return nil
 }
 
+// dependencies collects the links of a step.Dependent.
+type dependencies struct {
+	h     prober
+	links []link
+}
+
+func (d *dependencies) add(links ...link)         { d.links = append(d.links, links...) }
+func (d *dependencies) Unit(name string)          { d.add(d.h.unit(name)) }
+func (d *dependencies) API(as host.Credentials)   { d.add(d.h.api(as)...) }
+func (d *dependencies) Version(c step.Condition)  { d.add(d.h.version(c)) }
+func (d *dependencies) Node(c step.NodeReady)     { d.add(d.h.node(c)...) }
+func (d *dependencies) Workloads(c step.Settled)  { d.add(d.h.settled(c)) }
+func (d *dependencies) Pods(c step.Rollout)       { d.add(d.h.rollout(c)...) }
+func (d *dependencies) Object(c step.ObjectReady) { d.add(d.h.object(c)) }
+func (d *dependencies) Webhook(c step.Admitted)   { d.add(d.h.admitted(c)) }
+
+func (d *dependencies) DNS(c step.Resolves) string {
+	d.add(d.h.dns(c)...)
+	return d.h.proxy()
+}
+
+func (d *dependencies) Services() string {
+	d.add(append(d.h.runs(), d.h.unit(templates.FlanneldService), d.h.unit(d.h.proxy()))...)
+	return d.h.proxy()
+}
+
 // Wait returns why a condition was not met: the first broken link on which it
 // depends.
 func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 	h := newProber(on)
-	var chain []link
+	chain := dependencies{h: h}
 	unit := templates.KubeletService // whose log is the evidence if all links work
-	switch c := c.(type) {
-	case step.Healthy:
-		chain, unit = []link{h.unit(c.Unit)}, c.Unit
-	case step.Ready:
-		chain, unit = h.api(c.As), templates.APIServerService
-		if c.Version != "" {
-			chain = append(chain, h.version(c))
-		}
-	case step.KeysLoaded:
-		chain, unit = h.api(c.As), templates.APIServerService
-	case step.NodeReady:
-		chain = h.node(c)
-		if c.Version != "" {
-			chain = append([]link{h.version(c)}, chain...)
-		}
-	case step.Settled:
-		chain, unit = append(h.api(c.As), h.settled(c)), templates.ControllerManagerService
-	case step.Rollout:
-		chain, unit = h.rollout(c), templates.SchedulerService
-	case step.ObjectReady:
-		chain, unit = append(h.api(c.As), h.object(c)), templates.APIServerService
-	case step.Admitted:
-		chain, unit = append(h.api(c.Object.As), h.admitted(c)), templates.APIServerService
-	case step.VolumesDetached:
-		chain, unit = h.api(c.As), templates.ControllerManagerService // which detaches them
-	case step.Resolves:
-		chain, unit = h.dns(c), h.proxy()
-	case step.Answers:
-		unit = h.proxy()
-		chain = append(h.runs(), h.unit(templates.FlanneldService), h.unit(unit))
+	if c, is := c.(step.Dependent); is {
+		unit = c.Depends(&chain)
 	}
-	if f := first(ctx, chain); f != nil {
+	if f := first(ctx, chain.links); f != nil {
 		return *f
 	}
 	var evidence []string

@@ -19,16 +19,8 @@ import (
 // UnitsOf returns the units whose restarts may explain why a step takes long.
 func UnitsOf(s step.Step) []string {
 	switch s := s.(type) {
-	case step.Unit:
-		return []string{s.Name}
-	case step.Together:
-		var names []string
-		for _, u := range s.Units {
-			names = append(names, u.Name)
-		}
-		return names
-	case step.Healthy:
-		return []string{s.Unit}
+	case step.UnitStep:
+		return s.UnitNames()
 	case step.Condition:
 		return []string{
 			templates.EtcdService, templates.APIServerService, templates.ControllerManagerService, templates.SchedulerService,

@@ -75,6 +75,9 @@ func TestStepsAllowTheirBlobs(t *testing.T) {
 			a.add(step.List{s})
 			v := reflect.ValueOf(s)
 			for i := range v.NumField() {
+				if v.Type().Field(i).Anonymous { // it has methods, and no data
+					continue
+				}
 				switch f := v.Field(i).Interface().(type) {
 				case pki.Request:
 					requests++

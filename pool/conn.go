@@ -227,7 +227,7 @@ func (c *Conn) Apply(ctx context.Context, steps step.List, check bool, each func
 
 // send makes a call of protocol.OpApply.
 func (c *Conn) send(ctx context.Context, r protocol.Request, each func(step.Event)) error {
-	if !r.Check && slices.ContainsFunc(r.Steps, reboots) {
+	if !r.Check && slices.ContainsFunc(r.Steps, step.Reboots.Of) {
 		return c.applyRebooting(ctx, r, each)
 	}
 	return c.apply(ctx, r, each)

@@ -434,18 +434,10 @@ func (a *allowances) add(steps step.List) {
 	}
 	for _, s := range steps {
 		switch s := s.(type) {
-		case step.Certificate:
-			a.certificates = append(a.certificates, s.Request)
-		case step.Identity:
-			a.certificates = append(a.certificates, s.Request)
-		case step.TLSSecret:
-			a.certificates = append(a.certificates, s.Request)
-		case step.SharedKey:
-			a.keys = append(a.keys, s.CA)
-		case step.EncryptionKeys:
-			a.encryptionKeys = append(a.encryptionKeys, s.Keys...)
-		case step.RetireKeys:
-			a.encryptionKeys = append(a.encryptionKeys, s.Keys...)
+		case step.Requester:
+			r := s.Requests()
+			a.certificates, a.keys = append(a.certificates, r.Certificates...), append(a.keys, r.Keys...)
+			a.encryptionKeys = append(a.encryptionKeys, r.EncryptionKeys...)
 		case step.Fetcher:
 			for _, b := range s.Blobs() {
 				a.blobs[b.Compressed] = true

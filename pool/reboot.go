@@ -22,11 +22,6 @@ const (
 	bootTimeout = 20 * time.Minute
 )
 
-func reboots(s step.Step) bool {
-	_, is := s.(step.Reboot)
-	return is
-}
-
 // applyRebooting executes a step.Reboot: it repeats the step, each time over a new connection, until
 // the host was started again. A host that is still shutting down may accept one more connection.
 func (c *Conn) applyRebooting(ctx context.Context, r protocol.Request, each func(step.Event)) error {

@@ -50,10 +50,14 @@ func sharedBlobs(b *bundle.Bundle, run plan.Plan) (map[string]shared, []protocol
 	exact := map[string]bool{}
 	for _, t := range run.Tasks {
 		for _, s := range t.Steps {
-			if install, ok := s.(step.Install); ok {
-				paths[install.Blob.Compressed] = install.Path
-			} else if f, ok := s.(step.Fetcher); ok {
-				for _, blob := range f.Blobs() {
+			f, ok := s.(step.Fetcher)
+			if !ok {
+				continue
+			}
+			for _, blob := range f.Blobs() {
+				if file, ok := s.(interface{ UnpacksTo() string }); ok {
+					paths[blob.Compressed] = file.UnpacksTo()
+				} else {
 					exact[blob.Compressed] = true // step.Staged compares the blob itself
 				}
 			}

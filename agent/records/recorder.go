@@ -104,7 +104,7 @@ func (t *Task) Change(ctx context.Context, h *host.Host, s step.Step) error {
 	if err == nil {
 		err = t.keepInverses(ctx, h, s)
 	}
-	if _, is := s.(step.Command); is || len(t.record.run.Undoes) > 0 {
+	if step.Repairs.Of(s) || len(t.record.run.Undoes) > 0 {
 		return nil // these need no inverse, and may be what frees a full disk
 	}
 	return err

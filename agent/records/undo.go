@@ -63,8 +63,8 @@ func (t *Task) keepInverses(ctx context.Context, h *host.Host, s step.Step) erro
 func unitsOf(steps step.List) step.List {
 	var units step.List
 	for _, s := range steps {
-		switch s.(type) {
-		case step.Unit, step.Together:
+		_, restarts := s.(step.Restarter)
+		if _, is := s.(step.UnitStep); is && restarts {
 			units = append(units, s)
 		}
 	}

@@ -39,6 +39,12 @@ type Accepted struct {
 	Ends string `json:",omitempty"`
 }
 
+var _ = declare[Accepted]("accepted", inverted)
+
+func (a Accepted) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return fileChanges(ctx, h, a.note(), nil)
+}
+
 func (a Accepted) String() string {
 	return "have " + a.Name + " check the settings of the inventory file"
 }

@@ -70,6 +70,8 @@ type AddonObjects struct {
 	Objects []string // paths, in the order in which they are created
 }
 
+var _ = declare[AddonObjects]("addon-objects", ReasonAddons)
+
 func (a AddonObjects) String() string { return "list of the objects of add-on " + a.Addon }
 
 // Touches returns nil: the step changes nothing on the host.
@@ -150,6 +152,8 @@ type AddonPruned struct {
 	DeleteData bool     `json:",omitempty"`
 }
 
+var _ = declare[AddonPruned]("addon-pruned", ReasonAddons)
+
 func (a AddonPruned) String() string { return "no former objects of add-on " + a.Addon }
 
 // Touches returns nil: the step changes nothing on the host.
@@ -216,6 +220,8 @@ type AddonsOff struct {
 	// DeleteData are add-ons whose data is deleted, too.
 	DeleteData []string `json:",omitempty"`
 }
+
+var _ = declare[AddonsOff]("addons-off", ReasonAddons)
 
 func (a AddonsOff) String() string { return "no objects of add-ons that are switched off" }
 

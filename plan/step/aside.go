@@ -19,6 +19,8 @@ import (
 // renames it back.
 type Aside struct{ Path string }
 
+var _ = declare[Aside]("aside", ReasonOther)
+
 func (a Aside) String() string { return fmt.Sprintf("move %s aside to %s", a.Path, AsidePath(a.Path)) }
 
 // Touches returns the path as one that is moved, not overwritten.
@@ -77,6 +79,8 @@ func Return(h *host.Host, path string) error {
 
 // NoDevice deletes a network device.
 type NoDevice struct{ Name string }
+
+var _ = declare[NoDevice]("no-device", ReasonOther)
 
 func (d NoDevice) String() string { return "delete network device " + d.Name }
 

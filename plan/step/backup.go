@@ -17,6 +17,8 @@ import (
 // that can be restored.
 type Backup struct{ Within time.Duration }
 
+var _ = declare[Backup]("backup", stays)
+
 func (Backup) readsClock() {}
 
 func (b Backup) String() string {

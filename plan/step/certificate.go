@@ -24,6 +24,8 @@ type Authority struct {
 	Algorithm         pki.Algorithm `json:",omitempty"` // of a new one
 }
 
+var _ = declare[Authority]("authority", ReasonKeys)
+
 func (Authority) readsClock() {}
 
 func (a Authority) String() string { return fmt.Sprintf("certificate authority %s", a.CA) }
@@ -96,6 +98,8 @@ type SigningKey struct {
 	Algorithm                      pki.Algorithm `json:",omitempty"` // of a new one
 }
 
+var _ = declare[SigningKey]("signing-key", ReasonKeys)
+
 func (s SigningKey) String() string   { return "service account key" }
 func (s SigningKey) Touches() []Touch { return paths(s.PrivatePath, s.PublicPath) }
 
@@ -165,6 +169,8 @@ type Trust struct {
 	Current string `json:",omitempty"` // see CACopy
 }
 
+var _ = declare[Trust]("trust", ReasonKeys)
+
 // Copies implements CACopy.
 func (t Trust) Copies() pki.CA { return t.CA }
 
@@ -209,6 +215,10 @@ type Certificate struct {
 	// Issuer is the ID (see pki.ID) of the CA that must have signed it, if CAPath has several.
 	Issuer string `json:",omitempty"`
 }
+
+var _ = declare[Certificate]("certificate", ReasonKeys)
+
+func (c Certificate) Requests() Requests { return Requests{Certificates: []pki.Request{c.Request}} }
 
 func (Certificate) readsClock() {}
 

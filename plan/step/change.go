@@ -6,15 +6,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
-	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/muster-project/muster/host"
@@ -53,49 +49,15 @@ type change struct {
 // errNoInverse reports that the state which a step overwrites cannot be expressed as steps.
 var errNoInverse = errors.New("the present state cannot be kept")
 
+// invertible is a step whose changes can be shown and undone.
+type invertible interface {
+	changes(ctx context.Context, h *host.Host) ([]change, error)
+}
+
 // changes returns what Do would change, target by target. It changes nothing.
 func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
-	switch s := s.(type) {
-	case File:
-		return fileChanges(ctx, h, s.Path, s)
-	case Link:
-		return fileChanges(ctx, h, s.Path, s)
-	case Absent:
-		return fileChanges(ctx, h, s.Path, s)
-	case Program:
-		return fileChanges(ctx, h, s.Path, s.link())
-	case Accepted:
-		return fileChanges(ctx, h, s.note(), nil)
-	case Directory:
-		return s.changes(h)
-	case Firewall:
-		return s.changes(h)
-	case Registries:
+	if s, is := s.(invertible); is {
 		return s.changes(ctx, h)
-	case Sysctl:
-		return s.changes(ctx, h)
-	case Sysctls:
-		return s.changes(ctx, h)
-	case Unit:
-		return []change{{Target: Target{TargetUnit, s.Name}, back: s}}, nil
-	case Together:
-		return []change{{Target: Target{TargetUnit, strings.Join(s.names(), " and ")}, back: s}}, nil
-	case Object:
-		return s.changes(ctx, h)
-	case Manifest:
-		o, err := s.object(ctx, h)
-		if err != nil {
-			return nil, err
-		}
-		return o.changes(ctx, h)
-	case Taints:
-		return s.changes(ctx, h)
-	case Revert:
-		back, err := s.Step(h)
-		if err != nil || s.Target.Kind == TargetDirectory {
-			return nil, err
-		}
-		return changes(ctx, h, back)
 	}
 	return nil, errNoInverse
 }
@@ -166,49 +128,6 @@ func missingDirs(h *host.Host, dir string) []change {
 	return all
 }
 
-func (d Directory) changes(h *host.Host) ([]change, error) {
-	real, err := h.Real(d.Path)
-	if err != nil {
-		return nil, err
-	}
-	info, err := os.Lstat(h.Path(real))
-	if errors.Is(err, fs.ErrNotExist) {
-		return missingDirs(h, real), nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	owner, err := ownerOf(h, real, fs.ModeDir|info.Mode().Perm(), d.Owner)
-	return []change{{Target: Target{TargetDirectory, d.Path}, back: Directory{Path: d.Path, Mode: info.Mode().Perm(), Owner: owner}}}, err
-}
-
-func (r Registries) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	files, err := r.files(h)
-	if err != nil {
-		return nil, err
-	}
-	unwanted, err := r.unwanted(h)
-	if err != nil {
-		return nil, err
-	}
-	var steps List
-	for _, f := range files {
-		if same, _ := sameButLogins(h, f); !same || r.Missing == "" {
-			steps = append(steps, f)
-		}
-	}
-	for _, name := range unwanted {
-		entries, err := os.ReadDir(h.Path(registryFile(name, "")))
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range entries {
-			steps = append(steps, Absent{Path: registryFile(name, e.Name())})
-		}
-	}
-	return allChanges(ctx, h, steps)
-}
-
 func allChanges(ctx context.Context, h *host.Host, steps List) ([]change, error) {
 	var all []change
 	for _, s := range steps {
@@ -219,46 +138,6 @@ func allChanges(ctx context.Context, h *host.Host, steps List) ([]change, error)
 		all = append(all, some...)
 	}
 	return all, nil
-}
-
-func (s Sysctl) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	s.Value = strings.Join(strings.Fields(s.Value), " ")
-	if done, err := s.Done(ctx, h); done || err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(h.Path(SysctlPath(s.Key)))
-	back := Sysctl{Key: s.Key, Value: strings.Join(strings.Fields(string(text)), " "), Optional: true}
-	return []change{{Target{TargetSysctl, s.Key}, back, s, s.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
-}
-
-func (s Sysctls) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	values, err := readFormer(h) // which Do restores
-	if err != nil {
-		return nil, err
-	}
-	maps.Copy(values, s.Values)
-	var steps List
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		steps = append(steps, Sysctl{Key: key, Value: values[key], Optional: true})
-	}
-	all, err := allChanges(ctx, h, steps)
-	if err != nil {
-		return nil, err
-	}
-	note, err := fileChanges(ctx, h, formerSysctls, nil)
-	return append(all, note...), err
-}
-
-func (t Taints) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	n, err := getNode(ctx, h, t.As, t.Node)
-	if err != nil {
-		return nil, err
-	}
-	back := Taints{As: t.As, Node: t.Node}
-	if text := n.Metadata.Annotations[taintsNote]; text != "" {
-		err = json.Unmarshal([]byte(text), &back.Taints)
-	}
-	return []change{{Target{TargetObject, nodePath(t.Node) + " (taints)"}, back, t, back.String() + "\n", t.String() + "\n"}}, err
 }
 
 // checksum returns the SHA-256 of a text, in hex.

@@ -68,6 +68,8 @@ type AddonClaim struct {
 	Size     string `json:",omitempty"` // a quantity, such as 10Gi
 }
 
+var _ = declare[AddonClaim]("addon-claim", ReasonAddons)
+
 func (a AddonClaim) String() string {
 	if a.YAML == "" {
 		return "no volume of add-on " + a.Addon

@@ -27,6 +27,8 @@ type Command struct {
 	Run string
 }
 
+var _ = declare[Command]("command", ReasonOther, Repairs)
+
 const (
 	rollingDir = "/var/lib/muster/rolling"
 	// CommandOutput has the output of the last Command on a host.

@@ -16,10 +16,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // Ready waits until a path of the API server returns 200.
 type Ready struct {
+	condition
 	As   host.Credentials
 	Path string // /readyz
 	// Version, such as 1.37.3, is the one that the API server has to report; empty is any.
@@ -27,12 +29,17 @@ type Ready struct {
 	Timeout time.Duration
 }
 
-func (r Ready) String() string        { return fmt.Sprintf("%s%s answers", r.As.Server, r.Path) }
-func (r Ready) Touches() []Touch      { return nil }
-func (r Ready) Within() time.Duration { return r.Timeout }
+var _ = declare[Ready]("ready", stays)
 
-// Do is never called.
-func (r Ready) Do(context.Context, *host.Host) error { return never(r) }
+func (r Ready) Depends(on Dependencies) (unit string) {
+	if on.API(r.As); r.Version != "" {
+		on.Version(r)
+	}
+	return templates.APIServerService
+}
+
+func (r Ready) String() string        { return fmt.Sprintf("%s%s answers", r.As.Server, r.Path) }
+func (r Ready) Within() time.Duration { return r.Timeout }
 
 // Done sends one request, and another one for the version.
 func (r Ready) Done(ctx context.Context, h *host.Host) (bool, error) {
@@ -65,6 +72,7 @@ func hasVersion(program, reported, want string) error {
 
 // NodeReady waits until a node is registered or, with Condition "Ready", can run pods.
 type NodeReady struct {
+	condition
 	As        host.Credentials
 	Node      string
 	Condition string // "" for registered with a pod subnet, or "Ready"
@@ -76,6 +84,18 @@ type NodeReady struct {
 	Timeout time.Duration
 }
 
+var _ = declare[NodeReady]("node-ready", stays)
+
+func (n NodeReady) Depends(on Dependencies) (unit string) {
+	if n.Version != "" {
+		on.Version(n)
+	}
+	on.Node(n)
+	return templates.KubeletService
+}
+
+func (n NodeReady) OnNodes() []string { return []string{n.Node} }
+
 func (n NodeReady) String() string {
 	if n.Condition == "" {
 		return fmt.Sprintf("node %s is registered", n.Node)
@@ -83,11 +103,7 @@ func (n NodeReady) String() string {
 	return fmt.Sprintf("node %s is %s", n.Node, n.Condition)
 }
 
-func (n NodeReady) Touches() []Touch      { return nil }
 func (n NodeReady) Within() time.Duration { return n.Timeout }
-
-// Do is never called.
-func (n NodeReady) Do(context.Context, *host.Host) error { return never(n) }
 
 // Done reads the node once.
 func (n NodeReady) Done(ctx context.Context, h *host.Host) (bool, error) {
@@ -117,18 +133,21 @@ func (n NodeReady) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Resolves waits until a DNS server resolves a name.
 type Resolves struct {
+	condition
 	As      host.Credentials // to read the state of the server's pods if it does not answer
 	Server  netip.AddrPort
 	Name    string // fully qualified, with a dot at the end
 	Timeout time.Duration
 }
 
-func (r Resolves) String() string        { return fmt.Sprintf("%s resolves at %s", r.Name, r.Server) }
-func (r Resolves) Touches() []Touch      { return nil }
-func (r Resolves) Within() time.Duration { return r.Timeout }
+var _ = declare[Resolves]("resolves", stays)
 
-// Do is never called.
-func (r Resolves) Do(context.Context, *host.Host) error { return never(r) }
+func (r Resolves) Depends(on Dependencies) (unit string) { return on.DNS(r) }
+
+func (Resolves) OnNodes() []string { return nil }
+
+func (r Resolves) String() string        { return fmt.Sprintf("%s resolves at %s", r.Name, r.Server) }
+func (r Resolves) Within() time.Duration { return r.Timeout }
 
 // Done sends one query, with a timeout of one second.
 func (r Resolves) Done(ctx context.Context, h *host.Host) (bool, error) {
@@ -140,18 +159,19 @@ func (r Resolves) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Answers waits until a URL returns 200.
 type Answers struct {
+	condition
 	URL string
 	// Text has to be in the answer.
 	Text    string `json:",omitempty"`
 	Timeout time.Duration
 }
 
-func (a Answers) String() string        { return a.URL + " answers" }
-func (a Answers) Touches() []Touch      { return nil }
-func (a Answers) Within() time.Duration { return a.Timeout }
+var _ = declare[Answers]("answers", stays)
 
-// Do is never called.
-func (a Answers) Do(context.Context, *host.Host) error { return never(a) }
+func (Answers) Depends(on Dependencies) (unit string) { return on.Services() }
+
+func (a Answers) String() string        { return a.URL + " answers" }
+func (a Answers) Within() time.Duration { return a.Timeout }
 
 // Done sends one request over a new connection, with a timeout of two seconds.
 func (a Answers) Done(ctx context.Context, h *host.Host) (bool, error) {
@@ -181,6 +201,7 @@ func (a Answers) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Healthy waits until a health check, which is a program of the host, exits with 0.
 type Healthy struct {
+	condition
 	Argv []string
 	// URLs are requested first. The program runs only if one of them does not return 200:
 	// it can explain that, but takes longer to start than a healthy service to answer.
@@ -189,12 +210,17 @@ type Healthy struct {
 	Timeout time.Duration
 }
 
-func (p Healthy) String() string        { return strings.Join(p.Argv, " ") + " succeeds" }
-func (p Healthy) Touches() []Touch      { return nil }
-func (p Healthy) Within() time.Duration { return p.Timeout }
+var _ = declare[Healthy]("healthy", stays)
 
-// Do is never called.
-func (p Healthy) Do(context.Context, *host.Host) error { return never(p) }
+func (p Healthy) Depends(on Dependencies) (unit string) {
+	on.Unit(p.Unit)
+	return p.Unit
+}
+
+func (p Healthy) UnitNames() []string { return []string{p.Unit} }
+
+func (p Healthy) String() string        { return strings.Join(p.Argv, " ") + " succeeds" }
+func (p Healthy) Within() time.Duration { return p.Timeout }
 
 // Done requests the URLs, and runs the program once if they do not suffice.
 func (p Healthy) Done(ctx context.Context, h *host.Host) (bool, error) {

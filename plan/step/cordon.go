@@ -21,6 +21,8 @@ type Cordon struct {
 	Temporary bool
 }
 
+var _ = declare[Cordon]("cordon", ReasonOther)
+
 // CordonNote is the annotation of nodes that muster has cordoned. Its value is CordonTemporary
 // if the next run of `muster apply` may uncordon them.
 const (

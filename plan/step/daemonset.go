@@ -33,6 +33,8 @@ type DaemonSetReleased struct {
 	DaemonSet
 }
 
+var _ = declare[DaemonSetReleased]("daemonset-released", ReasonOther)
+
 func (d DaemonSetReleased) String() string {
 	return fmt.Sprintf("daemonset %s/%s leaves adopted nodes", d.Namespace, d.Name)
 }
@@ -118,6 +120,8 @@ type ReleasedLabel struct {
 	On   bool
 }
 
+var _ = declare[ReleasedLabel]("released-label", ReasonOther)
+
 func (l ReleasedLabel) String() string {
 	if l.On {
 		return fmt.Sprintf("node %s has the label %s", l.Node, releasedLabel)
@@ -150,20 +154,19 @@ func (l ReleasedLabel) Do(ctx context.Context, h *host.Host) error {
 // NoDaemonSetPod waits until a node has no pod of some DaemonSets. The kubelet deletes a pod when its
 // containers have ended.
 type NoDaemonSetPod struct {
+	condition
 	As      host.Credentials
 	Node    string
 	Sets    []DaemonSet
 	Timeout time.Duration
 }
 
+var _ = declare[NoDaemonSetPod]("no-daemonset-pod", stays)
+
 func (n NoDaemonSetPod) String() string {
 	return fmt.Sprintf("the pods that muster's services replace on %s have ended", n.Node)
 }
-func (n NoDaemonSetPod) Touches() []Touch      { return nil }
 func (n NoDaemonSetPod) Within() time.Duration { return n.Timeout }
-
-// Do is never called.
-func (n NoDaemonSetPod) Do(context.Context, *host.Host) error { return never(n) }
 
 // Done lists the pods of the node once.
 func (n NoDaemonSetPod) Done(ctx context.Context, h *host.Host) (bool, error) {

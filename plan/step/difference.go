@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
@@ -102,38 +101,8 @@ func isPublic(mode fs.FileMode) bool { return mode&0o004 != 0 }
 // Reviewed returns what of a step a person can review, as a step that must not be executed. It lacks secrets, and the
 // names of keys for Secrets: a new one is named by the time of the plan.
 func Reviewed(s Step) Step {
-	switch s := s.(type) {
-	case File:
-		if !isPublic(s.Mode) {
-			_, s.Data = change{Target: Target{TargetFile, s.Path}}.texts(s.Data)
-		}
-		return s
-	case Object:
-		if path.Base(s.Path) == "secrets" {
-			s.YAML = ""
-		}
-		return s
-	case Manifest:
-		if s.Kind == "Secret" {
-			s.YAML = ""
-		}
-		return s
-	case Registries:
-		s.Hosts = slices.Clone(s.Hosts)
-		for i := range s.Hosts {
-			c := &s.Hosts[i].Config
-			c.Server.Password, c.Mirrors = "", slices.Clone(c.Mirrors)
-			for k := range c.Mirrors {
-				c.Mirrors[k].Password = ""
-			}
-		}
-		return s
-	case EncryptionKeys:
-		s.Keys, s.New = make([]string, len(s.Keys)), ""
-		return s
-	case RetireKeys:
-		s.Keys = make([]string, len(s.Keys))
-		return s
+	if secret, is := s.(interface{ reviewed() Step }); is {
+		return secret.reviewed()
 	}
 	return s
 }

@@ -37,6 +37,8 @@ type Drain struct {
 	Elsewhere bool
 }
 
+var _ = declare[Drain]("drain", ReasonOther)
+
 func (d Drain) String() string { return fmt.Sprintf("node %s is drained", d.Node) }
 
 // Touches returns nil: the step changes nothing on the host.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // EncryptionKeys writes the file with the keys for Secrets in etcd, which the API server
@@ -26,6 +27,15 @@ type EncryptionKeys struct {
 	// New is the key that is created here if the host does not have it. All others are
 	// copied from another control plane.
 	New string `json:",omitempty"`
+}
+
+var _ = declare[EncryptionKeys]("encryption-keys", ReasonKeys)
+
+func (k EncryptionKeys) Requests() Requests { return Requests{EncryptionKeys: k.Keys} }
+
+func (k EncryptionKeys) reviewed() Step {
+	k.Keys, k.New = make([]string, len(k.Keys)), ""
+	return k
 }
 
 func (k EncryptionKeys) String() string {
@@ -105,16 +115,20 @@ func ownKeys(h *host.Host) ([]encryption.Key, error) {
 // KeysLoaded waits until the API server of this host uses the file with the keys for
 // Secrets, which it reads every minute.
 type KeysLoaded struct {
+	condition
 	As      host.Credentials
 	Timeout time.Duration
 }
 
-func (KeysLoaded) String() string          { return "API server has read the keys for Secrets" }
-func (KeysLoaded) Touches() []Touch        { return nil }
-func (l KeysLoaded) Within() time.Duration { return l.Timeout }
+var _ = declare[KeysLoaded]("keys-loaded", stays)
 
-// Do is never called.
-func (l KeysLoaded) Do(context.Context, *host.Host) error { return never(l) }
+func (l KeysLoaded) Depends(on Dependencies) (unit string) {
+	on.API(l.As)
+	return templates.APIServerService
+}
+
+func (KeysLoaded) String() string          { return "API server has read the keys for Secrets" }
+func (l KeysLoaded) Within() time.Duration { return l.Timeout }
 
 // Done compares the file with the hash in the API server's metrics.
 func (l KeysLoaded) Done(ctx context.Context, h *host.Host) (bool, error) {

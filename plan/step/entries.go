@@ -19,6 +19,8 @@ type Entries struct {
 	Data       map[string]string
 }
 
+var _ = declare[Entries]("entries", ReasonMembers)
+
 func (e Entries) String() string {
 	return fmt.Sprintf("%d entries of %s/%s", len(e.Data), e.Path, e.Name)
 }

@@ -8,4 +8,4 @@ import (
 )
 
 // KindNames lists the closed set, for the test that covers it.
-func KindNames() []string { return slices.Sorted(maps.Keys(kinds)) }
+func KindNames() []string { return slices.Sorted(maps.Keys(types)) }

@@ -27,6 +27,19 @@ type File struct {
 	Keep bool `json:",omitempty"`
 }
 
+var _ = declare[File]("file", inverted)
+
+func (f File) reviewed() Step {
+	if !isPublic(f.Mode) {
+		_, f.Data = change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
+	}
+	return f
+}
+
+func (f File) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return fileChanges(ctx, h, f.Path, f)
+}
+
 func (f File) String() string   { return fmt.Sprintf("file %s", f.Path) }
 func (f File) Touches() []Touch { return paths(f.Path) }
 
@@ -66,6 +79,24 @@ type Directory struct {
 	Whole bool
 }
 
+var _ = declare[Directory]("directory", inverted)
+
+func (d Directory) changes(_ context.Context, h *host.Host) ([]change, error) {
+	real, err := h.Real(d.Path)
+	if err != nil {
+		return nil, err
+	}
+	info, err := os.Lstat(h.Path(real))
+	if errors.Is(err, fs.ErrNotExist) {
+		return missingDirs(h, real), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	owner, err := ownerOf(h, real, fs.ModeDir|info.Mode().Perm(), d.Owner)
+	return []change{{Target: Target{TargetDirectory, d.Path}, back: Directory{Path: d.Path, Mode: info.Mode().Perm(), Owner: owner}}}, err
+}
+
 func (d Directory) String() string { return fmt.Sprintf("directory %s", d.Path) }
 
 // Touches returns the directory.
@@ -101,6 +132,12 @@ func (d Directory) Do(_ context.Context, h *host.Host) error {
 // Link creates a symbolic link.
 type Link struct{ Path, Target string }
 
+var _ = declare[Link]("link", inverted)
+
+func (l Link) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return fileChanges(ctx, h, l.Path, l)
+}
+
 func (l Link) String() string   { return fmt.Sprintf("link %s -> %s", l.Path, l.Target) }
 func (l Link) Touches() []Touch { return paths(l.Path) }
 
@@ -121,6 +158,12 @@ type Absent struct {
 	Path string
 	// Whole is set for a directory that is removed with its content.
 	Whole bool `json:",omitempty"`
+}
+
+var _ = declare[Absent]("absent", inverted)
+
+func (a Absent) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return fileChanges(ctx, h, a.Path, a)
 }
 
 func (a Absent) String() string   { return fmt.Sprintf("remove %s", a.Path) }

@@ -26,6 +26,8 @@ type Fingerprints struct {
 	Certs []string // paths
 }
 
+var _ = declare[Fingerprints]("fingerprints", stays)
+
 // fingerprintsNote is the annotation. Its value is a JSON object from the SHA-256 of each
 // certificate to its expiry time.
 const fingerprintsNote = "muster/certificates"

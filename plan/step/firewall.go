@@ -71,6 +71,8 @@ type Firewall struct {
 	Keep bool `json:",omitempty"`
 }
 
+var _ = declare[Firewall]("firewall", inverted)
+
 func (Firewall) String() string { return "firewall rules " + FirewallPath }
 
 // Touches returns the record. A reset that finds the step in the journal calls CloseFirewalls.
@@ -237,7 +239,7 @@ func CloseFirewalls(ctx context.Context, h *host.Host) error {
 	return Firewall{}.apply(ctx, h, installed)
 }
 
-func (f Firewall) changes(h *host.Host) ([]change, error) {
+func (f Firewall) changes(_ context.Context, h *host.Host) ([]change, error) {
 	f, err := f.resolve(h)
 	if err != nil {
 		return nil, err

@@ -41,6 +41,8 @@ type FlannelPods struct {
 	Runtime  Unit
 }
 
+var _ = declare[FlannelPods]("flannel-pods", ReasonOther)
+
 func (FlannelPods) String() string { return "running pods keep their addresses" }
 
 func (FlannelPods) handsOver() {}
@@ -122,6 +124,8 @@ func (p FlannelPods) convert(h *host.Host, file string) error {
 // NoFlannelHostPorts deletes the rules of iptables for the host ports of pods from before FlannelPods.
 // muster's network has its rules in nftables, so nothing would delete these with their pods.
 type NoFlannelHostPorts struct{ Programs []string } // iptables, ip6tables
+
+var _ = declare[NoFlannelHostPorts]("flannel-host-ports", ReasonOther)
 
 // hostPortChain has a rule for each pod (github.com/containernetworking/plugins, plugins/meta/portmap).
 const hostPortChain = "CNI-HOSTPORT-DNAT"

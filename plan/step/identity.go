@@ -36,6 +36,10 @@ type Identity struct {
 	Issuer string `json:",omitempty"`
 }
 
+var _ = declare[Identity]("identity", ReasonKeys)
+
+func (i Identity) Requests() Requests { return Requests{Certificates: []pki.Request{i.Request}} }
+
 // kubeletFirstCert is the target of the link KubeletClientCert until the kubelet renews
 // its certificate (k8s.io/client-go/util/certificate, fileStore: it requires a link,
 // and changes its target to each new file).

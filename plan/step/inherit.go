@@ -28,6 +28,8 @@ type Inherit struct {
 	Unsettled []string `json:",omitempty"`
 }
 
+var _ = declare[Inherit]("inherit", ReasonOther)
+
 func (Inherit) String() string { return "the data and services of kubeadm belong to the cluster" }
 
 // Touches returns what is inherited, and the mark.
@@ -57,6 +59,8 @@ func (i Inherit) Do(_ context.Context, h *host.Host) error {
 
 // FilesKept copies files and directories to templates.KubeadmCopyDir, once. Missing ones are left out.
 type FilesKept struct{ Paths, Except []string }
+
+var _ = declare[FilesKept]("files-kept", ReasonOther)
 
 func (FilesKept) String() string { return "copy of kubeadm's files in " + templates.KubeadmCopyDir }
 
@@ -116,6 +120,8 @@ func copyRegular(h *host.Host, from, to string) error {
 // EtcdSnapshot writes a tested snapshot of the host's member to a file, once.
 type EtcdSnapshot struct{ Path string }
 
+var _ = declare[EtcdSnapshot]("etcd-snapshot", ReasonOther)
+
 func (s EtcdSnapshot) String() string { return "snapshot of etcd in " + s.Path }
 
 // Touches returns the file.
@@ -133,6 +139,8 @@ func (s EtcdSnapshot) Do(ctx context.Context, h *host.Host) error {
 // Masked hides a drop-in of a unit by one of the same name in /etc, and the next step.Unit restarts the
 // unit. A file that was only deleted would return with the next upgrade of its package.
 type Masked struct{ Unit, DropIn string }
+
+var _ = declare[Masked]("masked", ReasonOther)
 
 func (m Masked) file() File {
 	return File{Path: unitDir + m.Unit + ".d/" + m.DropIn, Mode: 0o644, Data: "# muster runs this service. This file hides the settings of a package.\n"}
@@ -156,6 +164,8 @@ func (m Masked) Do(ctx context.Context, h *host.Host) error {
 
 // ImportedKeys creates the file with the keys for Secrets from a configuration of kubeadm's API server.
 type ImportedKeys struct{ From, Owner string }
+
+var _ = declare[ImportedKeys]("imported-keys", ReasonOther)
 
 func (k ImportedKeys) String() string { return "keys for Secrets from " + k.From }
 

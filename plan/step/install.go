@@ -15,11 +15,11 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/muster-project/muster/host"
-
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/templates"
 )
 
 // Blob is content of the bundle, with the compressed blob that contains it.
@@ -35,6 +35,18 @@ type Install struct {
 	Path string
 	Mode fs.FileMode
 	Blob Blob
+}
+
+var _ = declare[Install]("install", ReasonPrograms)
+
+// UnpacksTo returns the file in which the host keeps the content of the blob.
+func (i Install) UnpacksTo() string { return i.Path }
+
+func (i Install) undoOn(_ context.Context, h *host.Host) Reason {
+	if mayExist(h, i.Path) && !strings.HasPrefix(i.Path, templates.ReleasesDir+"/") { // where the path names the content
+		return ReasonPrograms
+	}
+	return stays
 }
 
 func (i Install) String() string {
@@ -117,6 +129,8 @@ type Image struct {
 	Ref  string
 	Blob Blob // an OCI or Docker archive
 }
+
+var _ = declare[Image]("image", stays)
 
 const (
 	ctr       = "/opt/muster/bin/ctr"

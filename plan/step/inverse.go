@@ -51,7 +51,11 @@ type Inverse struct {
 // Invert returns how to undo a step that is about to be executed, or why that is not possible. It returns neither
 // for steps whose effect can stay, such as the import of an image.
 func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
-	if reason, decided := byKind(ctx, h, s); decided {
+	switch reason := undoOf(ctx, h, s); reason {
+	case stays:
+		return nil, ""
+	case inverted:
+	default:
 		return nil, reason
 	}
 	all, err := changes(ctx, h, s)
@@ -73,33 +77,6 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 		inverses = append(inverses, inverse)
 	}
 	return inverses, ""
-}
-
-// byKind decides on steps that have no inverse: with a reason they cannot be undone, and without they need not be.
-func byKind(ctx context.Context, h *host.Host, s Step) (reason Reason, decided bool) {
-	switch s := s.(type) {
-	case Image, Staged, Module, User, OldVersions, Backup, Fingerprints, NotLeader, Unshared, NoLocalVolumes, NoAddonClaims, Labels, PolicyModule, Searchable, NoStrayPods:
-		return "", true
-	case Authority, SigningKey, SharedKey, Trust, Certificate, Identity, ServingFrom, TLSSecret, EncryptionKeys, RetireKeys:
-		return ReasonKeys, true
-	case Manifest: // of a pod network, which may have converted its data
-		return ReasonOther, true
-	case AddonObjects, AddonPruned, AddonsOff, AddonClaim, Retired:
-		return ReasonAddons, true
-	case Undo, Entries, MemberAbsent, MemberAlone, NodeAbsent:
-		return ReasonMembers, true
-	case Install:
-		if mayExist(h, s.Path) && !strings.HasPrefix(s.Path, templates.ReleasesDir+"/") { // where the path names the content
-			return ReasonPrograms, true
-		}
-		return "", true
-	case Program:
-		if same, err := s.Keeps(ctx, h); same && err == nil {
-			return "", true
-		}
-		return ReasonPrograms, mayExist(h, s.Path)
-	}
-	return "", false
 }
 
 // mayExist reports whether a path exists, or may exist as it cannot be read.

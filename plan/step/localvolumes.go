@@ -27,6 +27,8 @@ type NoLocalVolumes struct {
 	Nodes []string
 }
 
+var _ = declare[NoLocalVolumes]("local-volumes", stays)
+
 func (n NoLocalVolumes) String() string {
 	return "no volumes of local-path on " + strings.Join(n.Nodes, ", ")
 }
@@ -86,6 +88,8 @@ type NoAddonClaims struct {
 	Node    string
 	Timeout time.Duration // for the pods of the node, which keep a claim until they are deleted
 }
+
+var _ = declare[NoAddonClaims]("addon-claims-off", stays)
 
 func (n NoAddonClaims) String() string { return "no claims of add-ons on " + n.Node }
 

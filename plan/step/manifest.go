@@ -25,6 +25,23 @@ type Manifest struct {
 	YAML       string // one document
 }
 
+var _ = declare[Manifest]("manifest", ReasonOther) // a pod network may have converted its data
+
+func (m Manifest) reviewed() Step {
+	if m.Kind == "Secret" {
+		m.YAML = ""
+	}
+	return m
+}
+
+func (m Manifest) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	o, err := m.object(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	return o.changes(ctx, h)
+}
+
 // kindTimeout is how long the API server may need to serve a kind after its definition.
 const kindTimeout = time.Minute
 

@@ -24,6 +24,8 @@ type MemberAbsent struct {
 	WhatIf bool `json:",omitempty"`
 }
 
+var _ = declare[MemberAbsent]("member-absent", ReasonMembers)
+
 func (m MemberAbsent) String() string {
 	if m.WhatIf {
 		return fmt.Sprintf("etcd keeps its quorum without %s", m.Member)
@@ -92,6 +94,8 @@ type MemberAlone struct {
 	WhatIf bool `json:",omitempty"`
 }
 
+var _ = declare[MemberAlone]("member-alone", ReasonMembers)
+
 func (m MemberAlone) String() string {
 	if m.WhatIf {
 		return "no other member of etcd answers"
@@ -127,6 +131,8 @@ func (m MemberAlone) Do(ctx context.Context, h *host.Host) error {
 // NotLeader moves the leadership of etcd from this host's member to another one, so
 // that clients need not wait for an election when this member stops.
 type NotLeader struct{ Member string }
+
+var _ = declare[NotLeader]("not-leader", stays)
 
 func (l NotLeader) String() string {
 	return fmt.Sprintf("%s is not the leader of etcd", l.Member)

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/templates"
 )
 
 // NodeAbsent deletes a Node. Kubernetes then deletes its Lease and CSINode, which the
@@ -30,6 +31,8 @@ type NodeAbsent struct {
 	UID     string
 	Timeout time.Duration // for other programs' finalizers
 }
+
+var _ = declare[NodeAbsent]("node-absent", ReasonMembers)
 
 func (a NodeAbsent) String() string { return fmt.Sprintf("no node %s", a.Node) }
 
@@ -100,19 +103,23 @@ func (a NodeAbsent) delete(ctx context.Context, h *host.Host) error {
 // (pkg/controller/volume/attachdetach, ReconcilerMaxWaitForUnmountDuration), and pods
 // that use them cannot start on other nodes.
 type VolumesDetached struct {
+	condition
 	As      host.Credentials
 	Node    string
 	Timeout time.Duration
 }
 
+var _ = declare[VolumesDetached]("detached", stays)
+
+func (v VolumesDetached) Depends(on Dependencies) (unit string) {
+	on.API(v.As)
+	return templates.ControllerManagerService // which detaches them
+}
+
 func (v VolumesDetached) String() string {
 	return fmt.Sprintf("no volume is attached to node %s", v.Node)
 }
-func (v VolumesDetached) Touches() []Touch      { return nil }
 func (v VolumesDetached) Within() time.Duration { return v.Timeout }
-
-// Do is never called.
-func (v VolumesDetached) Do(context.Context, *host.Host) error { return never(v) }
 
 // Done reads the VolumeAttachments once.
 func (v VolumesDetached) Done(ctx context.Context, h *host.Host) (bool, error) {

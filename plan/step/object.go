@@ -12,7 +12,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"reflect"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/pki"
@@ -37,6 +40,46 @@ type Object struct {
 	// Manager is the field manager; empty means FieldManager. If several steps apply parts
 	// of the same object, each needs a different one.
 	Manager string
+}
+
+var _ = declare[Object]("object", inverted)
+
+func (o Object) reviewed() Step {
+	if path.Base(o.Path) == "secrets" {
+		o.YAML = ""
+	}
+	return o
+}
+
+// changes compares the object with the result of a dry run. Its inverse applies the present values of the fields
+// that the step sets or removes, so fields of other clients stay as they are, and those that the step takes
+// from them get their values again.
+func (o Object) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	c := change{Target: Target{TargetObject, o.url("")}, forth: o}
+	if o.Manager != "" {
+		c.Name += " (" + o.Manager + ")"
+	}
+	before, after, err := o.dryRun(ctx, h)
+	if host.IsNotFound(err) {
+		c.back = NoObject{As: o.As, Path: o.Path, Name: o.Name}
+		return []change{c}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var applied fields
+	document, err := o.document(h)
+	if err = cmp.Or(err, yaml.Unmarshal(document, &applied)); err != nil {
+		return nil, err
+	}
+	old, errOld := json.Marshal(project(before, after, applied))
+	next, errNext := json.Marshal(project(after, before, applied))
+	if err := errors.Join(errOld, errNext); err != nil {
+		return nil, err
+	}
+	c.back = Object{As: o.As, Path: o.Path, Name: o.Name, YAML: string(old), Manager: o.Manager}
+	c.before, c.after = string(old), string(next)
+	return []change{c}, nil
 }
 
 func (o Object) String() string { return fmt.Sprintf("object %s/%s", o.Path, o.Name) }
@@ -137,6 +180,8 @@ type NoObject struct {
 	// error.
 	Reason string `json:",omitempty"`
 }
+
+var _ = declare[NoObject]("no-object", ReasonOther)
 
 func (o NoObject) String() string { return fmt.Sprintf("no object %s/%s", o.Path, o.Name) }
 

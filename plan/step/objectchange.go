@@ -3,7 +3,6 @@
 package step
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,37 +20,6 @@ import (
 
 // fields are those of an API object, or of a part of it.
 type fields = map[string]any
-
-// changes compares the object with the result of a dry run. Its inverse applies the present values of the fields
-// that the step sets or removes, so fields of other clients stay as they are, and those that the step takes
-// from them get their values again.
-func (o Object) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	c := change{Target: Target{TargetObject, o.url("")}, forth: o}
-	if o.Manager != "" {
-		c.Name += " (" + o.Manager + ")"
-	}
-	before, after, err := o.dryRun(ctx, h)
-	if host.IsNotFound(err) {
-		c.back = NoObject{As: o.As, Path: o.Path, Name: o.Name}
-		return []change{c}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var applied fields
-	document, err := o.document(h)
-	if err = cmp.Or(err, yaml.Unmarshal(document, &applied)); err != nil {
-		return nil, err
-	}
-	old, errOld := json.Marshal(project(before, after, applied))
-	next, errNext := json.Marshal(project(after, before, applied))
-	if err := errors.Join(errOld, errNext); err != nil {
-		return nil, err
-	}
-	c.back = Object{As: o.As, Path: o.Path, Name: o.Name, YAML: string(old), Manager: o.Manager}
-	c.before, c.after = string(old), string(next)
-	return []change{c}, nil
-}
 
 // dryRun returns the object, and what Do would make of the same version of it.
 func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after fields, err error) {

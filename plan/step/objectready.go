@@ -8,22 +8,28 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // ObjectReady waits until a condition in the status of an API object is true.
 type ObjectReady struct {
+	condition
 	As         host.Credentials
 	Path, Name string // as of Object
 	Condition  string // such as Available
 	Timeout    time.Duration
 }
 
-func (o ObjectReady) String() string        { return fmt.Sprintf("%s/%s is %s", o.Path, o.Name, o.Condition) }
-func (o ObjectReady) Touches() []Touch      { return nil }
-func (o ObjectReady) Within() time.Duration { return o.Timeout }
+var _ = declare[ObjectReady]("object-ready", stays)
 
-// Do is never called.
-func (o ObjectReady) Do(context.Context, *host.Host) error { return never(o) }
+func (o ObjectReady) Depends(on Dependencies) (unit string) {
+	on.API(o.As)
+	on.Object(o)
+	return templates.APIServerService
+}
+
+func (o ObjectReady) String() string        { return fmt.Sprintf("%s/%s is %s", o.Path, o.Name, o.Condition) }
+func (o ObjectReady) Within() time.Duration { return o.Timeout }
 
 // Done reads the object once.
 func (o ObjectReady) Done(ctx context.Context, h *host.Host) (bool, error) {

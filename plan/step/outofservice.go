@@ -29,6 +29,8 @@ type OutOfService struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
+var _ = declare[OutOfService]("outofservice", ReasonOther)
+
 // outOfService is the taint that KEP-2268 defines.
 var outOfService = Taint{Key: "node.kubernetes.io/out-of-service", Value: "nodeshutdown", Effect: "NoExecute"}
 

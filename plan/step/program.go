@@ -22,6 +22,22 @@ type Program struct {
 	SHA256       string // hex, of the version
 }
 
+var _ = declare[Program]("program", ReasonPrograms)
+
+func (p Program) undoOn(ctx context.Context, h *host.Host) Reason {
+	switch same, err := p.Keeps(ctx, h); {
+	case same && err == nil:
+		return stays
+	case mayExist(h, p.Path):
+		return ReasonPrograms
+	}
+	return inverted
+}
+
+func (p Program) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return fileChanges(ctx, h, p.Path, p.link())
+}
+
 func (p Program) String() string   { return fmt.Sprintf("use %s as %s", p.Target, path.Base(p.Path)) }
 func (p Program) Touches() []Touch { return paths(p.Path) }
 
@@ -45,6 +61,8 @@ func (p Program) Keeps(_ context.Context, h *host.Host) (bool, error) {
 // OldVersions deletes versions of programs that are not used. The newest of them stays, so
 // that a host can return to it.
 type OldVersions struct{ Dir string }
+
+var _ = declare[OldVersions]("old-versions", stays)
 
 func (o OldVersions) String() string { return "remove old versions from " + o.Dir }
 

@@ -22,6 +22,8 @@ import (
 // (k8s.io/kubernetes/pkg/controlplane/controller/clusterauthenticationtrust).
 type PublishedCAs struct{ As host.Credentials }
 
+var _ = declare[PublishedCAs]("published-cas", ReasonOther)
+
 const publishedCAs = kube.SystemConfigMaps + "/extension-apiserver-authentication"
 
 // publishedKeys are the keys of the ConfigMap with CAs.

@@ -15,20 +15,19 @@ import (
 // QuorumWithout waits until etcd keeps its quorum while one member is down. One or two members never
 // do, so with these it does not wait.
 type QuorumWithout struct {
+	condition
 	Member string
 	// Before is the unit of the member, if the condition is only about its restart: it holds if that is not due.
 	Before  Unit `json:",omitzero"`
 	Timeout time.Duration
 }
 
+var _ = declare[QuorumWithout]("quorum-without", stays)
+
 func (q QuorumWithout) String() string {
 	return fmt.Sprintf("etcd keeps its quorum while %s is down", q.Member)
 }
-func (q QuorumWithout) Touches() []Touch      { return nil }
 func (q QuorumWithout) Within() time.Duration { return q.Timeout }
-
-// Do is never called.
-func (q QuorumWithout) Do(context.Context, *host.Host) error { return never(q) }
 
 // Done lists the members once. The error names those that do not work.
 func (q QuorumWithout) Done(ctx context.Context, h *host.Host) (bool, error) {

@@ -22,6 +22,8 @@ type Reboot struct {
 	IfRequired bool
 }
 
+var _ = declare[Reboot]("reboot", ReasonOther, Reboots)
+
 const (
 	// rebootMark has Reboot.Run and the boot ID from before.
 	rebootMark = rollingDir + "/reboot"

@@ -28,6 +28,47 @@ type Registries struct {
 	Missing string `json:",omitempty"`
 }
 
+var _ = declare[Registries]("registries", inverted)
+
+func (r Registries) reviewed() Step {
+	r.Hosts = slices.Clone(r.Hosts)
+	for i := range r.Hosts {
+		c := &r.Hosts[i].Config
+		c.Server.Password, c.Mirrors = "", slices.Clone(c.Mirrors)
+		for k := range c.Mirrors {
+			c.Mirrors[k].Password = ""
+		}
+	}
+	return r
+}
+
+func (r Registries) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	files, err := r.files(h)
+	if err != nil {
+		return nil, err
+	}
+	unwanted, err := r.unwanted(h)
+	if err != nil {
+		return nil, err
+	}
+	var steps List
+	for _, f := range files {
+		if same, _ := sameButLogins(h, f); !same || r.Missing == "" {
+			steps = append(steps, f)
+		}
+	}
+	for _, name := range unwanted {
+		entries, err := os.ReadDir(h.Path(registryFile(name, "")))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			steps = append(steps, Absent{Path: registryFile(name, e.Name())})
+		}
+	}
+	return allChanges(ctx, h, steps)
+}
+
 // RegistryHosts is the directory of a registry.
 type RegistryHosts struct {
 	Name   string // as in images, or _default

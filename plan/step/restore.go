@@ -26,6 +26,8 @@ type RestoredMember struct {
 	Run string
 }
 
+var _ = declare[RestoredMember]("restored", ReasonOther)
+
 // restoredMark has the Run of the latest restore.
 const restoredMark = templates.EtcdDataDir + "/restored"
 
@@ -70,6 +72,8 @@ type NoMember struct {
 	Run string // as of RestoredMember; it is part of the new name
 }
 
+var _ = declare[NoMember]("no-member", ReasonOther)
+
 const memberDir = templates.EtcdDataDir + "/member"
 
 func (n NoMember) String() string { return "no data of the former etcd" }
@@ -99,6 +103,8 @@ func (n NoMember) Do(_ context.Context, h *host.Host) error {
 // Copied keeps a copy of a file that a later step replaces. Without the file there is
 // nothing to do.
 type Copied struct{ From, To string }
+
+var _ = declare[Copied]("copied", ReasonOther)
 
 func (c Copied) String() string { return fmt.Sprintf("copy %s to %s", c.From, c.To) }
 

@@ -21,6 +21,8 @@ type Retired struct {
 	Pods string // label selector, in the namespace kube-system
 }
 
+var _ = declare[Retired]("retired", ReasonAddons)
+
 func (r Retired) String() string { return "remove " + r.Unit }
 
 // Touches returns the unit and its file.

@@ -22,6 +22,15 @@ type RetireKeys struct {
 	As host.Credentials
 }
 
+var _ = declare[RetireKeys]("retire-keys", ReasonKeys)
+
+func (r RetireKeys) Requests() Requests { return Requests{EncryptionKeys: r.Keys} }
+
+func (r RetireKeys) reviewed() Step {
+	r.Keys = make([]string, len(r.Keys))
+	return r
+}
+
 func (r RetireKeys) String() string {
 	return "write all Secrets with the new key, and remove the former one"
 }

@@ -19,6 +19,16 @@ type Revert struct {
 	Target Target
 }
 
+var _ = declare[Revert]("revert", inverted)
+
+func (r Revert) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	back, err := r.Step(h)
+	if err != nil || r.Target.Kind == TargetDirectory {
+		return nil, err
+	}
+	return changes(ctx, h, back)
+}
+
 // Undoable is what a host has for the undo of some runs.
 type Undoable struct {
 	Targets  []Target  `json:",omitempty"` // in the order in which they are restored

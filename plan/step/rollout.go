@@ -11,12 +11,14 @@ import (
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/templates"
 )
 
 // Rollout waits until the pods of a Deployment or a DaemonSet are of its present template, and at
 // least Min of them are available. Unlike `kubectl rollout status` it does not wait for nodes
 // that are away.
 type Rollout struct {
+	condition
 	As              host.Credentials
 	Namespace, Name string
 	DaemonSet       bool `json:",omitempty"`
@@ -25,6 +27,15 @@ type Rollout struct {
 	Min     int
 	Timeout time.Duration
 }
+
+var _ = declare[Rollout]("rollout", stays)
+
+func (r Rollout) Depends(on Dependencies) (unit string) {
+	on.Pods(r)
+	return templates.SchedulerService
+}
+
+func (Rollout) OnNodes() []string { return nil }
 
 func (r Rollout) String() string {
 	return fmt.Sprintf("%s %s/%s has %d available", r.kind(), r.Namespace, r.Name, r.Min)
@@ -37,11 +48,7 @@ func (r Rollout) kind() string {
 	return "deployment"
 }
 
-func (r Rollout) Touches() []Touch      { return nil }
 func (r Rollout) Within() time.Duration { return r.Timeout }
-
-// Do is never called.
-func (r Rollout) Do(context.Context, *host.Host) error { return never(r) }
 
 // workload is a Deployment or a DaemonSet. Each has one of the two groups of counts.
 type workload struct {

@@ -24,6 +24,8 @@ func inPKI(file string) string { return path.Join(templates.PKIDir, file) }
 // CAs.
 type BridgeCertificate struct{ CA pki.CA }
 
+var _ = declare[BridgeCertificate]("bridge", ReasonOther)
+
 func (b BridgeCertificate) path() string { return inPKI(b.CA.Bridge().CertFile()) }
 
 func (BridgeCertificate) readsClock() {}
@@ -86,6 +88,8 @@ type CurrentCA struct {
 	// a second CA before it signs.
 	RestartToTrust []string `json:",omitempty"`
 }
+
+var _ = declare[CurrentCA]("current-ca", ReasonOther)
 
 func (c CurrentCA) String() string {
 	trusted := "both are trusted"
@@ -230,19 +234,18 @@ func firstOf(data []byte) []byte {
 // (k8s.io/client-go/transport, newAtomicTransportHolder); earlier ones need CurrentCA.RestartToTrust.
 // Other clients verify certificates by pki.CA.Bridge, which those of kubelets do not have.
 type CALoaded struct {
+	condition
 	CA   pki.CA
 	Sign pki.Generation // that will sign; if it does already, there is nothing to wait for
 }
+
+var _ = declare[CALoaded]("ca-loaded", stays)
 
 // reloadTime is after how long an API server has certainly read the file again.
 const reloadTime = 5*time.Minute + 10*time.Second
 
 func (l CALoaded) String() string      { return fmt.Sprintf("API server has read the %s CAs", l.CA) }
-func (CALoaded) Touches() []Touch      { return nil }
 func (CALoaded) Within() time.Duration { return reloadTime + time.Minute }
-
-// Do is never called.
-func (l CALoaded) Do(context.Context, *host.Host) error { return never(l) }
 
 // Done reads when the file was changed.
 func (l CALoaded) Done(_ context.Context, h *host.Host) (bool, error) {

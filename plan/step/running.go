@@ -17,17 +17,16 @@ import (
 // Running waits until the units of a host are active, and the host does not shut down. Its Node
 // is no evidence of that: it stays Ready for some time after the kubelet has ended.
 type Running struct {
+	condition
 	// Units that the host does not have are left out.
 	Units   []string
 	Timeout time.Duration
 }
 
-func (r Running) String() string        { return "the services of the host run" }
-func (r Running) Touches() []Touch      { return nil }
-func (r Running) Within() time.Duration { return r.Timeout }
+var _ = declare[Running]("running", stays)
 
-// Do is never called.
-func (r Running) Do(context.Context, *host.Host) error { return never(r) }
+func (r Running) String() string        { return "the services of the host run" }
+func (r Running) Within() time.Duration { return r.Timeout }
 
 // Done asks systemd once.
 func (r Running) Done(ctx context.Context, h *host.Host) (bool, error) {

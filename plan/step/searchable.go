@@ -16,6 +16,8 @@ import (
 // use them. It repairs directories that were created with the umask of a login.
 type Searchable struct{ Dir string }
 
+var _ = declare[Searchable]("searchable", stays)
+
 const searchable = 0o555
 
 func (s Searchable) String() string { return "modes of the directories in " + s.Dir }

@@ -35,6 +35,8 @@ const runtimePrograms = templates.ReleasesDir + "/[^/]+/[^/]+/bin/(containerd[^/
 // container runtime: the one that the policy has for the same programs in /usr/bin.
 type PolicyModule struct{}
 
+var _ = declare[PolicyModule]("policy-module", stays)
+
 func (PolicyModule) String() string { return "SELinux module " + PolicyModulePath }
 
 // Touches returns the source. A reset that finds the step in the journal calls RemovePolicyModule.
@@ -91,6 +93,8 @@ func RemovePolicyModule(ctx context.Context, h *host.Host) error {
 // Labels gives directories and everything in them the SELinux types that the policy has for
 // them. It repairs what was there before: the agent labels what steps write; see Relabel.
 type Labels struct{ Dirs []string }
+
+var _ = declare[Labels]("labels", stays)
 
 func (l Labels) String() string { return "SELinux labels in " + strings.Join(l.Dirs, ", ") }
 

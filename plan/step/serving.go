@@ -27,6 +27,8 @@ type ServingFrom struct {
 	Issuer string `json:",omitempty"` // as that of Certificate
 }
 
+var _ = declare[ServingFrom]("serving-from", ReasonKeys)
+
 func (ServingFrom) readsClock() {}
 
 func (s ServingFrom) String() string {
@@ -55,17 +57,16 @@ func (s ServingFrom) Do(_ context.Context, h *host.Host) error {
 // Serves waits until the kubelet has a serving certificate of the CA. Before that,
 // kubectl logs, exec and port-forward fail for pods on its node.
 type Serves struct {
+	condition
 	CAPath  string
 	Issuer  string `json:",omitempty"` // as that of Certificate
 	Timeout time.Duration
 }
 
-func (s Serves) String() string        { return "kubelet has its serving certificate" }
-func (s Serves) Touches() []Touch      { return nil }
-func (s Serves) Within() time.Duration { return s.Timeout }
+var _ = declare[Serves]("serves", stays)
 
-// Do is never called.
-func (s Serves) Do(context.Context, *host.Host) error { return never(s) }
+func (s Serves) String() string        { return "kubelet has its serving certificate" }
+func (s Serves) Within() time.Duration { return s.Timeout }
 
 // Done reads the certificate once.
 func (s Serves) Done(_ context.Context, h *host.Host) (bool, error) {

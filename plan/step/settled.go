@@ -13,11 +13,13 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/plan/step/eviction"
+	"github.com/muster-project/muster/templates"
 )
 
 // Settled waits until the pods of all workloads exist and are ready. After a node was drained, its pods
 // run elsewhere then, and another node may be drained.
 type Settled struct {
+	condition
 	As host.Credentials
 	// Except are workloads that lacked pods before, or had some which were not ready: they are not waited for.
 	// The names are those of eviction.Pod.Workload.
@@ -25,12 +27,16 @@ type Settled struct {
 	Timeout time.Duration
 }
 
-func (s Settled) String() string        { return "the pods of all workloads are ready" }
-func (s Settled) Touches() []Touch      { return nil }
-func (s Settled) Within() time.Duration { return s.Timeout }
+var _ = declare[Settled]("settled", stays)
 
-// Do is never called.
-func (s Settled) Do(context.Context, *host.Host) error { return never(s) }
+func (s Settled) Depends(on Dependencies) (unit string) {
+	on.API(s.As)
+	on.Workloads(s)
+	return templates.ControllerManagerService
+}
+
+func (s Settled) String() string        { return "the pods of all workloads are ready" }
+func (s Settled) Within() time.Duration { return s.Timeout }
 
 // Done lists the workloads and then the pods, so that it misses no pod that is created in between. The
 // error names those that are not ready.

@@ -22,6 +22,10 @@ type SharedKey struct {
 	Current           string `json:",omitempty"` // see CACopy
 }
 
+var _ = declare[SharedKey]("shared-key", ReasonKeys)
+
+func (s SharedKey) Requests() Requests { return Requests{Keys: []pki.CA{s.CA}} }
+
 // Copies implements CACopy.
 func (s SharedKey) Copies() pki.CA { return s.CA }
 

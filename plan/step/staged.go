@@ -18,6 +18,8 @@ import (
 // image can only be imported once containerd runs.
 type Staged struct{ Blob Blob }
 
+var _ = declare[Staged]("staged", stays)
+
 const blobsDir = "/var/lib/muster/blobs"
 
 func (b Blob) stagedPath() string { return blobsDir + "/" + b.Compressed }

@@ -10,14 +10,19 @@
 //
 // A step may also be a Condition, which waits and whose failure package diagnose
 // explains, a Restarter, a Fetcher or an Explainer.
+//
+// A kind of step is in one place: its type, below that a call of declare with its stored name, its undo
+// and its traits, and its methods. The tests require a sample of each kind.
 package step
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/pki"
 )
 
 // Step is one idempotent change on one host.
@@ -39,6 +44,61 @@ type Step interface {
 type Condition interface {
 	Step
 	Within() time.Duration
+}
+
+// condition is embedded in each Condition.
+type condition struct{}
+
+func (condition) Touches() []Touch { return nil }
+
+func (condition) Do(context.Context, *host.Host) error {
+	return errors.New("a condition cannot be executed")
+}
+
+// Dependent is a condition that knows what it depends on.
+type Dependent interface {
+	Condition
+	// Depends names that, from the bottom up, and returns the unit whose log is the evidence if all of it works.
+	Depends(on Dependencies) (unit string)
+}
+
+// Dependencies are what package diagnose can examine. Later releases may add methods.
+type Dependencies interface {
+	Unit(name string)
+	API(as host.Credentials)
+	Version(of Condition)
+	Node(NodeReady)
+	Workloads(Settled)
+	Pods(Rollout)
+	Object(ObjectReady)
+	Webhook(Admitted)
+	DNS(Resolves) (proxy string) // the unit of the service proxy
+	Services() (proxy string)
+}
+
+// NodeCondition is a condition whose delay the Events of nodes may explain.
+type NodeCondition interface {
+	Condition
+	OnNodes() []string // empty is all
+}
+
+// UnitStep is a step about systemd units.
+type UnitStep interface {
+	Step
+	UnitNames() []string
+}
+
+// Requester is a step that needs certificates or keys. A host gets only those that its steps request.
+type Requester interface {
+	Step
+	Requests() Requests
+}
+
+// Requests are what a Requester needs from a control plane.
+type Requests struct {
+	Certificates   []pki.Request
+	Keys           []pki.CA
+	EncryptionKeys []string // names of keys for Secrets
 }
 
 // Restarter is a step whose Do may restart a service, which interrupts its clients, or take
@@ -124,6 +184,3 @@ func paths(names ...string) []Touch {
 	}
 	return touches
 }
-
-// never returns the error of a condition's Do, which the agent never calls.
-func never(s Step) error { return fmt.Errorf("%s is a condition and cannot be executed", s) }

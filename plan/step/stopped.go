@@ -11,6 +11,8 @@ import (
 // Stopped stops and disables a unit.
 type Stopped struct{ Unit string }
 
+var _ = declare[Stopped]("stopped", ReasonOther)
+
 func (s Stopped) String() string { return "stop " + s.Unit }
 
 // Touches returns the unit.

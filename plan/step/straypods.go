@@ -81,6 +81,8 @@ func inFlannel(env []byte, suffix string, a netip.Addr) bool {
 // stops the containers within their grace period, and starts them in a new one with the same volumes.
 type NoStrayPods struct{ Timeout time.Duration }
 
+var _ = declare[NoStrayPods]("no-stray-pods", stays)
+
 func (NoStrayPods) String() string   { return "pods have addresses of the node's subnet" }
 func (NoStrayPods) Touches() []Touch { return nil }
 

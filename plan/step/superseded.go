@@ -23,6 +23,8 @@ type Superseded struct {
 	Mark string `json:",omitempty"`
 }
 
+var _ = declare[Superseded]("superseded", ReasonOther)
+
 func (s Superseded) String() string { return "stop " + s.Unit + ", which is replaced" }
 
 // Touches returns the unit.
@@ -62,6 +64,8 @@ type Cleared struct {
 	// and the next steps do not wait for it. It removes Mark itself.
 	Unit string `json:",omitempty"`
 }
+
+var _ = declare[Cleared]("cleared", ReasonOther)
 
 func (c Cleared) String() string {
 	text := "run " + path.Base(c.Argv[0]) + " " + strings.Join(c.Argv[1:], " ")

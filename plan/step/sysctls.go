@@ -22,6 +22,26 @@ type Sysctls struct {
 	Values map[string]string `json:",omitempty"` // by dotted names
 }
 
+var _ = declare[Sysctls]("sysctls", inverted)
+
+func (s Sysctls) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	values, err := readFormer(h) // which Do restores
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(values, s.Values)
+	var steps List
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		steps = append(steps, Sysctl{Key: key, Value: values[key], Optional: true})
+	}
+	all, err := allChanges(ctx, h, steps)
+	if err != nil {
+		return nil, err
+	}
+	note, err := fileChanges(ctx, h, formerSysctls, nil)
+	return append(all, note...), err
+}
+
 const formerSysctls = "/var/lib/muster/sysctls.json"
 
 func (s Sysctls) String() string {

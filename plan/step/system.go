@@ -22,6 +22,18 @@ type Sysctl struct {
 	Optional   bool // the kernel may lack the key
 }
 
+var _ = declare[Sysctl]("sysctl", inverted)
+
+func (s Sysctl) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	s.Value = strings.Join(strings.Fields(s.Value), " ")
+	if done, err := s.Done(ctx, h); done || err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(h.Path(SysctlPath(s.Key)))
+	back := Sysctl{Key: s.Key, Value: strings.Join(strings.Fields(string(text)), " "), Optional: true}
+	return []change{{Target{TargetSysctl, s.Key}, back, s, s.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
+}
+
 func (s Sysctl) String() string { return fmt.Sprintf("sysctl %s=%s", s.Key, s.Value) }
 
 // Touches returns the key.
@@ -49,6 +61,8 @@ func (s Sysctl) Do(_ context.Context, h *host.Host) error {
 // must contain that word.
 type Module struct{ Name, Probe string }
 
+var _ = declare[Module]("module", stays)
+
 func (m Module) String() string { return "kernel module " + m.Name }
 
 // Touches returns nil: a reset unloads no module but br_netfilter, as other programs may use them.
@@ -74,6 +88,8 @@ func (m Module) Do(ctx context.Context, h *host.Host) error {
 
 // User creates a system user for services, without a shell and a home directory.
 type User struct{ Name string }
+
+var _ = declare[User]("user", stays)
 
 func (u User) String() string { return "user " + u.Name }
 

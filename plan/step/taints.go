@@ -21,6 +21,20 @@ type Taints struct {
 	Taints []Taint
 }
 
+var _ = declare[Taints]("taints", inverted)
+
+func (t Taints) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	n, err := getNode(ctx, h, t.As, t.Node)
+	if err != nil {
+		return nil, err
+	}
+	back := Taints{As: t.As, Node: t.Node}
+	if text := n.Metadata.Annotations[taintsNote]; text != "" {
+		err = json.Unmarshal([]byte(text), &back.Taints)
+	}
+	return []change{{Target{TargetObject, nodePath(t.Node) + " (taints)"}, back, t, back.String() + "\n", t.String() + "\n"}}, err
+}
+
 // Taint is a taint of a node (core/v1).
 type Taint struct {
 	Key    string `json:"key"`

@@ -26,6 +26,8 @@ import (
 // reverse one. If a unit does not start, the pods do again, from the files that FilesKept has copied.
 type Takeover struct{ Pods []StaticPod }
 
+var _ = declare[Takeover]("takeover", ReasonOther)
+
 // StaticPod is a program of kubeadm's control plane, with the unit that replaces it.
 type StaticPod struct {
 	Manifest string

@@ -24,6 +24,10 @@ type TLSSecret struct {
 	Issuer          string `json:",omitempty"` // as of Certificate
 }
 
+var _ = declare[TLSSecret]("tls-secret", ReasonKeys)
+
+func (s TLSSecret) Requests() Requests { return Requests{Certificates: []pki.Request{s.Request}} }
+
 func (TLSSecret) readsClock() {}
 
 func (s TLSSecret) String() string {

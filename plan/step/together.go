@@ -21,7 +21,13 @@ type Together struct {
 	Units []Unit // at least one
 }
 
-func (t Together) names() []string {
+var _ = declare[Together]("together", inverted)
+
+func (t Together) changes(context.Context, *host.Host) ([]change, error) {
+	return []change{{Target: Target{TargetUnit, strings.Join(t.UnitNames(), " and ")}, back: t}}, nil
+}
+
+func (t Together) UnitNames() []string {
 	names := make([]string, len(t.Units))
 	for i, u := range t.Units {
 		names[i] = u.Name
@@ -29,7 +35,7 @@ func (t Together) names() []string {
 	return names
 }
 
-func (t Together) String() string { return "units " + strings.Join(t.names(), " and ") }
+func (t Together) String() string { return "units " + strings.Join(t.UnitNames(), " and ") }
 
 // Touches returns those of all units.
 func (t Together) Touches() []Touch {

@@ -25,7 +25,23 @@ const JournalPath = "/var/lib/muster/journal.ndjson"
 // at any point and repeated.
 type Undo interface {
 	Step
+	// Reset calls the method for the step.
+	Reset(ctx context.Context, by Resetter) error
 	undoes()
+}
+
+// Resetter executes the steps of a reset. Later releases may add methods.
+type Resetter interface {
+	StopUnits(ctx context.Context) error
+	EndProcesses(ctx context.Context, groups []string) error
+	CleanUp(ctx context.Context, s CleanUp) error
+	Unmount(ctx context.Context, below []string) error
+	RemoveNetwork(ctx context.Context, s RemoveNetwork) error
+	RestoreProtections(ctx context.Context) error
+	ReplayJournal(ctx context.Context, install bool) error
+	StartFormerUnits(ctx context.Context) error
+	Compare(ctx context.Context) error
+	RemoveMuster(ctx context.Context, dirs []string) error
 }
 
 // undo has the methods that all steps of a reset share.
@@ -51,6 +67,10 @@ func (undo) Done(_ context.Context, h *host.Host) (bool, error) {
 // StopUnits stops and disables the units that muster has started.
 type StopUnits struct{ undo }
 
+var _ = declare[StopUnits]("reset-units", ReasonMembers)
+
+func (StopUnits) Reset(ctx context.Context, by Resetter) error { return by.StopUnits(ctx) }
+
 func (StopUnits) String() string { return "stop services" }
 
 // EndProcesses kills the processes in control groups. Like the steps up to
@@ -59,6 +79,12 @@ func (StopUnits) String() string { return "stop services" }
 type EndProcesses struct {
 	undo
 	Groups []string // below /sys/fs/cgroup
+}
+
+var _ = declare[EndProcesses]("reset-processes", ReasonMembers)
+
+func (e EndProcesses) Reset(ctx context.Context, by Resetter) error {
+	return by.EndProcesses(ctx, e.Groups)
 }
 
 func (EndProcesses) String() string { return "end pods" }
@@ -72,6 +98,10 @@ type CleanUp struct {
 	For []string `json:",omitempty"`
 }
 
+var _ = declare[CleanUp]("reset-command", ReasonMembers)
+
+func (c CleanUp) Reset(ctx context.Context, by Resetter) error { return by.CleanUp(ctx, c) }
+
 func (c CleanUp) String() string { return fmt.Sprintf("run %s", strings.Join(c.Argv, " ")) }
 
 // Unmount detaches the file systems below some paths that were mounted after the install.
@@ -79,6 +109,10 @@ type Unmount struct {
 	undo
 	Below []string // the beginnings of mount points; a * stands for one directory
 }
+
+var _ = declare[Unmount]("reset-mounts", ReasonMembers)
+
+func (u Unmount) Reset(ctx context.Context, by Resetter) error { return by.Unmount(ctx, u.Below) }
 
 func (Unmount) String() string { return "unmount volumes and containers" }
 
@@ -91,11 +125,21 @@ type RemoveNetwork struct {
 	Subnets string
 }
 
+var _ = declare[RemoveNetwork]("reset-network", ReasonMembers)
+
+func (r RemoveNetwork) Reset(ctx context.Context, by Resetter) error { return by.RemoveNetwork(ctx, r) }
+
 func (RemoveNetwork) String() string { return "remove pod network" }
 
 // RestoreProtections removes what muster has added to the host's firewall and to its SELinux
 // policy.
 type RestoreProtections struct{ undo }
+
+var _ = declare[RestoreProtections]("reset-protections", ReasonMembers)
+
+func (RestoreProtections) Reset(ctx context.Context, by Resetter) error {
+	return by.RestoreProtections(ctx)
+}
 
 func (RestoreProtections) String() string { return "remove firewall rules and SELinux module" }
 
@@ -105,6 +149,12 @@ type ReplayJournal struct {
 	// Install leaves what was put aside before the install, for a host that is installed
 	// again.
 	Install bool
+}
+
+var _ = declare[ReplayJournal]("reset-journal", ReasonMembers)
+
+func (r ReplayJournal) Reset(ctx context.Context, by Resetter) error {
+	return by.ReplayJournal(ctx, r.Install)
 }
 
 func (r ReplayJournal) String() string {
@@ -117,15 +167,31 @@ func (r ReplayJournal) String() string {
 // StartFormerUnits starts the units that ran before the install.
 type StartFormerUnits struct{ undo }
 
+var _ = declare[StartFormerUnits]("reset-former-units", ReasonMembers)
+
+func (StartFormerUnits) Reset(ctx context.Context, by Resetter) error {
+	return by.StartFormerUnits(ctx)
+}
+
 func (StartFormerUnits) String() string { return "start what ran before" }
 
 // Compare reports how the host differs from its state before the install.
 type Compare struct{ undo }
 
+var _ = declare[Compare]("reset-compare", ReasonMembers)
+
+func (Compare) Reset(ctx context.Context, by Resetter) error { return by.Compare(ctx) }
+
 func (Compare) String() string { return "compare with the host before" }
 
 // RemoveMuster removes the journal and muster's other files.
 type RemoveMuster struct{ undo }
+
+var _ = declare[RemoveMuster]("reset-muster", ReasonMembers, Unrecorded)
+
+func (r RemoveMuster) Reset(ctx context.Context, by Resetter) error {
+	return by.RemoveMuster(ctx, r.OwnDirs())
+}
 
 func (RemoveMuster) String() string { return "remove muster itself" }
 

@@ -31,6 +31,14 @@ type Unit struct {
 	Leaves []string `json:",omitempty"`
 }
 
+var _ = declare[Unit]("unit", inverted)
+
+func (u Unit) UnitNames() []string { return []string{u.Name} }
+
+func (u Unit) changes(context.Context, *host.Host) ([]change, error) {
+	return []change{{Target: Target{TargetUnit, u.Name}, back: u}}, nil
+}
+
 const unitDir = "/etc/systemd/system/"
 
 func (u Unit) String() string { return "unit " + u.Name }

@@ -15,6 +15,8 @@ import (
 // keep theirs, so the service runs until none is left, or until the next reboot.
 type ShimUnneeded struct{}
 
+var _ = declare[ShimUnneeded]("shim-unneeded", ReasonOther)
+
 func (ShimUnneeded) String() string { return "disable " + templates.ShimService }
 
 // Touches returns the unit.

@@ -23,6 +23,8 @@ type Unshared struct {
 	Option string // of the inventory, which has the path
 }
 
+var _ = declare[Unshared]("unshared", stays)
+
 func (u Unshared) String() string { return fmt.Sprintf("check that %s is unused", u.Path) }
 
 // Touches returns nil: the step changes nothing on the host.
