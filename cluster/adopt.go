@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,13 @@ import (
 type Adopt struct {
 	Drain  leave.Drain // of nodes whose pods cannot continue
 	Ignore []string    // checks whose errors are warnings
+}
+
+func (Adopt) installs() {}
+
+// guard allows an adoption that has begun.
+func (Adopt) guard(inv inventory.Inventory, s State) error {
+	return cmp.Or(s.own(inv, names(inv.Hosts)), s.keepsNetwork(inv))
 }
 
 func (Adopt) validate(inventory.Inventory) error { return nil }

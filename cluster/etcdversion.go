@@ -167,9 +167,11 @@ func (c *Cluster) UpgradesEtcd(s State, g Goal) bool {
 }
 
 func isWholeApply(g Goal) bool {
-	converge, is := g.(Converge)
-	return is && len(converge.Hosts) == 0 && converge.Phase == "" && !converge.Older
+	v, is := g.(varying)
+	return is && v.whole()
 }
+
+func (g Converge) whole() bool { return len(g.Hosts) == 0 && g.Phase == "" && !g.Older }
 
 // AnnounceEtcd returns what happens to the minor version of etcd before a goal, or why it is not
 // that of the bundle afterwards; "" if there is nothing to report.

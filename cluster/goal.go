@@ -38,14 +38,30 @@ type assessor interface {
 	assess(ctx context.Context, c *Cluster, s State) (State, error)
 }
 
+// installer is a goal that needs the add-ons of the inventory in the bundle.
+type installer interface{ installs() }
+
+// selfGuarded is a goal that is meant for a state in which State.identified refuses others.
+type selfGuarded interface {
+	guard(inv inventory.Inventory, s State) error
+}
+
+// varying is a goal whose meaning depends on the state: it may install, join, upgrade or repair.
+type varying interface {
+	name(inv inventory.Inventory, s State, p plan.Plan) string // for plan.Plan.Goal
+	announce(c *Cluster, s State) (string, []preflight.Finding)
+	announceSize(c *Cluster, s State) string
+	unfinished(c *Cluster, s State) error
+	whole() bool // whether it changes all of the cluster, also the version of etcd
+}
+
 // Validate returns the errors of Plan that no state of the cluster changes, so that a
 // caller can report them before it connects to hosts.
 func (c *Cluster) Validate(g Goal) error {
 	if err := g.validate(c.Inventory); err != nil || c.Artifacts == nil {
 		return err
 	}
-	switch g.(type) {
-	case Converge, Adopt, Restore, Standby:
+	if _, is := g.(installer); is {
 		return addons.Missing(c.Inventory, c.Artifacts)
 	}
 	return nil
@@ -57,16 +73,6 @@ func (c *Cluster) Validate(g Goal) error {
 func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	if err := cmp.Or(c.Validate(g), s.identified(c.Inventory, g)); err != nil {
 		return plan.Plan{}, err
-	}
-	if _, continues := g.(Adopt); !continues {
-		if err := s.adopting(); err != nil {
-			return plan.Plan{}, err
-		}
-	}
-	if _, ends := g.(Reset); !ends {
-		if err := s.keepsNetwork(c.Inventory); err != nil {
-			return plan.Plan{}, err
-		}
 	}
 	indexed := *c
 	indexed.Inventory = s.encapsulated(c.Inventory).Indexed()
@@ -113,6 +119,13 @@ type Converge struct {
 	Restored bool
 	// Adopted is set after Adopt: the run is recorded as a part of it.
 	Adopted bool
+}
+
+func (Converge) installs() {}
+
+// guard leaves another cluster to preflight, which reports it with all other findings.
+func (Converge) guard(inv inventory.Inventory, s State) error {
+	return cmp.Or(s.renamed(inv, names(inv.Hosts)), s.adopting(), s.keepsNetwork(inv))
 }
 
 func (g Converge) validate(inv inventory.Inventory) error {
@@ -217,6 +230,11 @@ func (Sample) plan(c *Cluster, s State) (plan.Plan, error) {
 // for the others, if some of that is in use.
 type PutAside struct{ Hosts []string }
 
+// guard allows any mark: only machines without one are changed.
+func (PutAside) guard(inv inventory.Inventory, s State) error {
+	return cmp.Or(s.adopting(), s.keepsNetwork(inv))
+}
+
 func (g PutAside) validate(inv inventory.Inventory) error {
 	return errors.Join(listed(inv, g.Hosts)...)
 }
@@ -239,6 +257,11 @@ func (g PutAside) plan(c *Cluster, s State) (plan.Plan, error) {
 // Reset ends the cluster and returns all its hosts to what they were before the
 // install. That deletes their backups, which Run saves on this computer before; see Cluster.ManualBackups.
 type Reset struct{}
+
+// guard allows any network.
+func (Reset) guard(inv inventory.Inventory, s State) error {
+	return cmp.Or(s.own(inv, names(inv.Hosts)), s.adopting())
+}
 
 func (Reset) validate(inventory.Inventory) error { return nil }
 

@@ -92,17 +92,21 @@ func nameOf[G Goal]() string { return reflect.TypeFor[G]().Name() }
 
 // goalName returns plan.Plan.Goal.
 func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
-	converge, is := g.(Converge)
+	if g, is := g.(varying); is {
+		return g.name(inv, s, p)
+	}
+	return reflect.TypeOf(g).Name()
+}
+
+func (g Converge) name(inv inventory.Inventory, s State, p plan.Plan) string {
 	switch {
-	case !is:
-		return reflect.TypeOf(g).Name()
-	case converge.Restored:
+	case g.Restored:
 		return nameOf[Restore]()
-	case converge.Adopted:
+	case g.Adopted:
 		return nameOf[Adopt]()
-	case converge.StartStopped:
+	case g.StartStopped:
 		return nameOf[EndStandby]()
-	case converge.accepts(s):
+	case g.accepts(s):
 		return goalAccept
 	case s.Upgrades(inv):
 		return goalUpgrade

@@ -35,13 +35,10 @@ func (s State) identified(inv inventory.Inventory, g Goal) error {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
 	}
-	switch g.(type) {
-	case PutAside: // changes only machines without a mark
-		return nil
-	case Converge: // another cluster is a finding of preflight, which is reported with all others
-		return s.renamed(inv, names(inv.Hosts))
+	if g, is := g.(selfGuarded); is {
+		return g.guard(inv, s)
 	}
-	return s.own(inv, names(inv.Hosts))
+	return cmp.Or(s.own(inv, names(inv.Hosts)), s.adopting(), s.keepsNetwork(inv))
 }
 
 // checkMark is identified for a command without a plan. A host whose mark cannot be read passes: it has none, or fails later.

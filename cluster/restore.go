@@ -43,6 +43,8 @@ type Restore struct {
 	Ignore []string // as of Converge
 }
 
+func (Restore) installs() {}
+
 func (g Restore) validate(inv inventory.Inventory) error {
 	if g.Manifest.Cluster != inv.Cluster {
 		return fmt.Errorf("the backup is of cluster %s, and the inventory of %s", g.Manifest.Cluster, inv.Cluster)

@@ -14,10 +14,13 @@ import (
 // AnnounceSize returns why services restart if the cluster has the settings for another number of hosts than it
 // needs, or "" if it has not.
 func (c *Cluster) AnnounceSize(s State, g Goal) string {
-	converge, is := g.(Converge)
-	if !is {
-		return ""
+	if g, is := g.(varying); is {
+		return g.announceSize(c, s)
 	}
+	return ""
+}
+
+func (g Converge) announceSize(c *Cluster, s State) string {
 	wants := c.Inventory.Size()
 	for _, h := range c.Inventory.WithRole(inventory.ControlPlane) {
 		f := s.Facts[h.Name]
@@ -37,7 +40,7 @@ func (c *Cluster) AnnounceSize(s State, g Goal) string {
 		if wants.ControlPlaneMiB > has.ControlPlaneMiB && !h.Has(inventory.Worker) {
 			text += fmt.Sprintf(" Control planes reserve up to %d GiB then, and end pods of their own that no longer fit.", wants.ControlPlaneMiB>>10)
 		}
-		if len(converge.Hosts) > 0 {
+		if len(g.Hosts) > 0 {
 			text += " Run `muster apply` for that afterwards."
 		}
 		if wants.Hosts < has.Hosts {

@@ -27,6 +27,8 @@ type Standby struct {
 	Ignore  []string         // as of Converge
 }
 
+func (Standby) installs() {}
+
 func (Standby) validate(inv inventory.Inventory) error { return secondSite(inv) }
 
 // secondSite returns an error unless the inventory is that of a second site.

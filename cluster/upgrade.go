@@ -65,20 +65,23 @@ type Impact struct {
 
 // Assess adds what only one goal needs to a state, such as the volumes that its plan names as losses, or the
 // impact of an upgrade that Observe could not read.
-func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (_ State, err error) {
+func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (State, error) {
 	if a, is := g.(assessor); is {
 		return a.assess(ctx, c, s)
 	}
-	converge, is := g.(Converge)
-	if converge.Drain.DeleteLocalData {
+	return s, nil
+}
+
+func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err error) {
+	if g.Drain.DeleteLocalData {
 		s = c.withVolumes(ctx, s)
 	}
-	if converge.Restored {
+	if g.Restored {
 		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool); err != nil {
 			return s, err
 		}
 	}
-	if is && !s.silent() && s.Impact.APIs == nil && (s.Upgrades(c.Inventory) || converge.accepts(s)) {
+	if !s.silent() && s.Impact.APIs == nil && (s.Upgrades(c.Inventory) || g.accepts(s)) {
 		s.Impact, s.unassessed = c.impact(ctx, s)
 		return s, s.unassessed
 	}
@@ -168,12 +171,15 @@ func (s State) interrupted(drained []string, d leave.Drain) []preflight.Finding 
 // Announce returns one sentence about the upgrade of a plan for a goal, and what it interrupts.
 // Both are empty if no version changes or is accepted, or if the plan has an error.
 func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
-	converge, ok := g.(Converge)
-	if !ok {
-		return "", nil
+	if g, is := g.(varying); is {
+		return g.announce(c, s)
 	}
-	u, findings, err := converge.upgrade(c, s)
-	if err == nil && u == nil && converge.accepts(s) {
+	return "", nil
+}
+
+func (g Converge) announce(c *Cluster, s State) (string, []preflight.Finding) {
+	u, findings, err := g.upgrade(c, s)
+	if err == nil && u == nil && g.accepts(s) {
 		return fmt.Sprintf("The API servers get the APIs of Kubernetes %s, and can no longer return to %s.", minorOf(c.Inventory.Kubernetes), s.written(c.Inventory)), findings
 	}
 	if err != nil || u == nil {
@@ -205,11 +211,14 @@ func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
 // Unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
 // nil unless the goal is an upgrade of Kubernetes.
 func (c *Cluster) Unfinished(s State, g Goal) error {
-	converge, ok := g.(Converge)
-	if !ok || converge.Older {
-		return nil
+	if g, is := g.(varying); is {
+		return g.unfinished(c, s)
 	}
-	if u, _, err := converge.upgrade(c, s); err != nil || u == nil {
+	return nil
+}
+
+func (g Converge) unfinished(c *Cluster, s State) error {
+	if u, _, err := g.upgrade(c, s); g.Older || err != nil || u == nil {
 		return nil
 	}
 	return fmt.Errorf("the upgrade to Kubernetes %s is not complete: `muster status` has the version of each host, `muster apply` continues, and `muster rollback` returns", c.Inventory.Kubernetes)

@@ -37,6 +37,28 @@ type Phase interface {
 	Plan(Cluster) ([]plan.Task, error)
 }
 
+// Joiner is a phase of which a join needs more than the tasks about the new hosts.
+type Joiner interface {
+	// ForJoin reports whether a join needs another task of the phase, and returns the part that it needs.
+	ForJoin(j Join, t plan.Task) (plan.Task, bool)
+}
+
+// Join is a cluster that some hosts join.
+type Join struct {
+	Cluster
+	New             []string
+	NewControlPlane bool
+	NewMember       bool // of etcd
+	// GrowsNetwork is set if the controller managers need a larger pod network for the new hosts.
+	GrowsNetwork bool
+}
+
+// Serves reports whether a host has an API server or a member of etcd. These know of each other.
+func (j Join) Serves(host string) bool {
+	h, _ := j.Host(host)
+	return h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd)
+}
+
 // Artifacts are the artifacts of the bundle.
 type Artifacts interface {
 	Lookup(name string) (bundle.Artifact, error)

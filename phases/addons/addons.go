@@ -59,6 +59,11 @@ func Missing(inv inventory.Inventory, b phases.Artifacts) error {
 	return fmt.Errorf("the bundle has no %s: run `muster bundle build --addons %s`, or switch it off in the inventory", strings.Join(names, " and no "), strings.Join(names, ","))
 }
 
+// ForJoin updates the add-ons that have a pod on two control planes.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, j.NewControlPlane && j.Serves(t.Host)
+}
+
 // Plan first deletes what is switched off: an add-on may need its ports. Each add-on is applied
 // when all hosts that can run its pods are Ready and have the images.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

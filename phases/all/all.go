@@ -65,58 +65,35 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 	return p, p.Check()
 }
 
-// Join restricts a plan to what some hosts need to become part of the cluster: their
-// own tasks, and those elsewhere that are about them. Control planes know of each
-// other, and so do members of etcd: with one of them come the tasks of all that are part
-// of the cluster. A new control plane also renews the certificates of all others. Other
-// hosts that the inventory has, but that have not joined or have left, stay as they are.
+// Join restricts a plan to what some hosts need to become part of the cluster: their own tasks, those
+// elsewhere that are about them, and what each phases.Joiner adds. Other hosts that the inventory has,
+// but that have not joined or have left, stay as they are.
 func Join(c phases.Cluster, p plan.Plan, hosts []string) plan.Plan {
-	together := make(map[string]bool)
-	for _, h := range c.WithRole(inventory.ControlPlane) {
-		if len(hosts) > 0 && preflight.GrowsNetwork(c.Inventory, c.Facts[h.Name].Mark) { // its controller manager assigns the subnets of new hosts
-			together[controlplane.Phase{}.Name()] = true
-		}
-	}
-	for _, h := range c.Hosts {
-		if !slices.Contains(hosts, h.Name) {
-			continue
-		}
-		if h.Has(inventory.ControlPlane) {
-			// An API server that does not get a new key for Secrets could not read them. Some add-ons
-			// have a pod on two control planes.
-			for _, phase := range []phases.Phase{controlplane.Phase{}, secrets.Phase{}, vip.Phase{}, backup.Phase{}, addons.Phase{}} {
-				together[phase.Name()] = true
-			}
-		}
-		if h.Has(inventory.Etcd) {
-			together[etcd.Phase{}.Name()] = true
-		}
-	}
 	named := func(host string) bool { return slices.Contains(hosts, host) }
+	j := phases.Join{Cluster: c, New: hosts}
+	for _, h := range c.Hosts {
+		j.NewControlPlane = j.NewControlPlane || h.Has(inventory.ControlPlane) && named(h.Name)
+		j.NewMember = j.NewMember || h.Has(inventory.Etcd) && named(h.Name)
+		j.GrowsNetwork = j.GrowsNetwork || h.Has(inventory.ControlPlane) && preflight.GrowsNetwork(c.Inventory, c.Facts[h.Name].Mark)
+	}
+	joiners := make(map[string]phases.Joiner)
+	for _, phase := range Phases() {
+		joiners[phase.Name()], _ = phase.(phases.Joiner)
+	}
 	takesPart := func(host string) bool {
 		f, asked := c.Facts[host]
 		return named(host) || !asked || f.Cluster != ""
 	}
-	joined := p.Only(withImages(p, takesPart, func(t plan.Task) bool {
-		_, asked := c.Facts[t.Host]
-		renews := t.Phase == renewal.Phase{}.Name() && named(t.Host)
-		// A control plane that does not answer gets its copy later.
-		copies := asked && len(hosts) > 0 && backup.CopiesInventory(t)
-		h, _ := c.Host(t.Host)
-		shares := together[t.Phase] && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd))
-		// A control plane without a member has no certificate for the etcd of Events before it gets one.
-		certifies := t.ID() == cert.Task(t.Host) && together[controlplane.Phase{}.Name()] && c.OwnEvents() && h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
-		return takesPart(t.Host) && (named(t.About()) || shares || renews || copies || certifies)
-	}))
-	// The firewalls of the others accept the addresses of the new hosts.
-	for _, t := range p.Tasks {
-		if t.ID() == preflight.Task(t.Host) && len(hosts) > 0 && !named(t.Host) && takesPart(t.Host) {
-			if rules, ok := preflight.OnlyFirewall(t); ok {
-				joined.Tasks = append(joined.Tasks, rules)
-			}
+	needed := make(map[plan.ID]bool)
+	p.Tasks = slices.Clone(p.Tasks)
+	for i, t := range p.Tasks {
+		if named(t.About()) {
+			needed[t.ID()] = true
+		} else if joiner := joiners[t.Phase]; joiner != nil && len(hosts) > 0 {
+			p.Tasks[i], needed[t.ID()] = joiner.ForJoin(j, t)
 		}
 	}
-	return joined
+	return p.Only(withImages(p, takesPart, func(t plan.Task) bool { return takesPart(t.Host) && needed[t.ID()] }))
 }
 
 // withImages narrows a choice of tasks: CoreDNS and an add-on stay as they are unless all of their

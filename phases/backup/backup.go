@@ -76,6 +76,12 @@ func inventoryFiles(inv inventory.Inventory) InventoryFiles {
 // host that joins changes that.
 func CopiesInventory(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == inventoryPart }
 
+// ForJoin also copies the inventory. A control plane that does not answer gets its copy later.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	_, asked := j.Facts[t.Host]
+	return t, j.NewControlPlane && j.Serves(t.Host) || asked && CopiesInventory(t)
+}
+
 // Plan configures all control planes. Without a key to encrypt to there are no backups.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	if len(c.BackupRecipients) == 0 {

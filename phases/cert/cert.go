@@ -35,6 +35,12 @@ func (Phase) About() string {
 // Task is the ID of a host's certificates.
 func Task(host string) plan.ID { return plan.Task{Host: host, Phase: "cert"}.ID() }
 
+// ForJoin gives a control plane without a member its certificate for the etcd of Events.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	h, _ := j.Host(t.Host)
+	return t, t.ID() == Task(t.Host) && (j.NewControlPlane || j.GrowsNetwork) && j.OwnEvents() && h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
+}
+
 // Plan makes the authorities on one control plane, copies them to the others, and
 // makes each host's certificates.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

@@ -57,6 +57,11 @@ func id(host, part string) plan.ID {
 	return plan.Task{Host: host, Phase: "control-plane", Part: part}.ID()
 }
 
+// ForJoin makes a new control plane, or a larger pod network, known to all.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, (j.NewControlPlane || j.GrowsNetwork) && j.Serves(t.Host)
+}
+
 // Plan installs and starts the control planes. Their tasks are the same, except that
 // one of them also applies muster's API objects.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

@@ -94,6 +94,11 @@ func url(h inventory.Host, port uint16) string {
 	return "https://" + netip.AddrPortFrom(h.Address, port).String()
 }
 
+// ForJoin makes a new member known to the others.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, j.NewMember && j.Serves(t.Host)
+}
+
 // Plan installs and starts every member; see waits for their order.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	var tasks []plan.Task

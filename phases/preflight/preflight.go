@@ -28,6 +28,12 @@ func (Phase) Name() string { return "preflight" }
 // About is the help text.
 func (Phase) About() string { return "check that hosts can carry a cluster, and claim them for it" }
 
+// ForJoin has the firewalls of the other hosts accept the new addresses.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Firewall); return !is })
+	return t, t.ID() == Task(t.Host) && len(t.Steps) > 0
+}
+
 // Plan writes the cluster's mark on each host. Check refuses hosts with the mark of
 // another cluster. What is decided by whether a host is new comes before the mark, so that the
 // run after an interrupted one decides the same.
@@ -58,13 +64,6 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 
 // programsDir has templates.BinDir and templates.ReleasesDir.
 const programsDir = "/opt/muster"
-
-// OnlyFirewall returns a task of this phase without the steps that are about its own host alone. ok is
-// false if no step is left.
-func OnlyFirewall(t plan.Task) (_ plan.Task, ok bool) {
-	t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Firewall); return !is })
-	return t, len(t.Steps) > 0
-}
 
 // Task returns the ID of the task that marks a host.
 func Task(host string) plan.ID { return plan.Task{Host: host, Phase: "preflight"}.ID() }

@@ -37,6 +37,11 @@ func (Phase) Name() string { return "renewal" }
 // About is the help text.
 func (Phase) About() string { return "have each host renew its certificates" }
 
+// ForJoin has a new control plane renew the certificates of all other hosts.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, slices.Contains(j.New, t.Host)
+}
+
 // Plan returns the tasks of all hosts, and for each host without CA keys one on every
 // control plane, which signs for no other host.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

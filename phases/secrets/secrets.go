@@ -27,6 +27,11 @@ func (Phase) Name() string { return "secrets" }
 // About is the help text.
 func (Phase) About() string { return "encrypt the Secrets in etcd with the current key" }
 
+// ForJoin keeps the API servers alike: one without a new key could not read Secrets.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, j.NewControlPlane && j.Serves(t.Host)
+}
+
 // Plan plans what is left of a change to a new key; nothing in a cluster that has completed
 // it, or while an API server cannot be changed.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

@@ -29,6 +29,11 @@ func (Phase) Name() string { return "vip" }
 // About is the help text.
 func (Phase) About() string { return "keep api.vip on one healthy control plane" }
 
+// ForJoin makes a new control plane known to the others.
+func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	return t, j.NewControlPlane && j.Serves(t.Host)
+}
+
 // Plan does every control plane. Without api.vip it removes what an earlier version of
 // the inventory has led to. Nothing is changed while a control plane runs that the others
 // would not know: it and another one would have the address at the same time.
