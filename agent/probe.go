@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // A probe has probeRounds pairs of packets. If probesEnough with the hosts' addresses arrive and none
@@ -57,10 +58,8 @@ func sendProbes(ctx context.Context, probes []protocol.Probe, password []byte) (
 				sendRaw(p.To.Addr(), udpPacket(p.From, p.To.Addr(), p.To.Port(), append(payload, 0))),
 			) != nil
 		})
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, probePause) {
 			return nil, context.Cause(ctx)
-		case <-time.After(probePause):
 		}
 	}
 	sent := make([]uint32, len(probes))

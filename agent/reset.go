@@ -225,10 +225,8 @@ func endEach(ctx context.Context, dir string) error {
 		if err != nil || alive == 0 {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, killPause) {
 			return context.Cause(ctx)
-		case <-time.After(killPause):
 		}
 	}
 	return nil

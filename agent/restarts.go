@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -61,14 +62,9 @@ func (e applier) watched(ctx context.Context, s step.Step) error {
 }
 
 func (w *restartWatch) run(ctx context.Context, warn func(line string)) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(restartsInterval):
-			for _, line := range w.news(ctx) {
-				warn(line)
-			}
+	for poll.Sleep(ctx, restartsInterval) {
+		for _, line := range w.news(ctx) {
+			warn(line)
 		}
 	}
 }

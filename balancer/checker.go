@@ -25,6 +25,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -98,10 +99,7 @@ func (c *checker) run(ctx context.Context, report func(State, string)) {
 		case <-ctx.Done():
 		case <-time.After(pause):
 		case <-c.wake:
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Until(begun.Add(least))): // a server may close every connection
-			}
+			poll.Sleep(ctx, time.Until(begun.Add(least))) // a server may close every connection
 		}
 	}
 }
@@ -110,10 +108,8 @@ func (c *checker) run(ctx context.Context, report func(State, string)) {
 // restart the timeout after which the kernel ends the connection.
 func (c *checker) awaitKeepalive(ctx context.Context) {
 	for conn := c.kept.Load(); conn != nil && waits(conn); {
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, c.timing.recheck/10) {
 			return
-		case <-time.After(c.timing.recheck / 10):
 		}
 	}
 }

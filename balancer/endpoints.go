@@ -12,13 +12,13 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
-	"time"
 
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // slicePath selects the one EndpointSlice that API servers keep of themselves
@@ -81,10 +81,8 @@ func (b *Balancer) followAPI(ctx context.Context) {
 			last = err.Error()
 			b.Log.Warn("the list of API servers is not followed; trying again", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pauses.NextBackOff()) {
 			return
-		case <-time.After(pauses.NextBackOff()):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -131,13 +132,8 @@ func watchEvents(ctx context.Context, read func(context.Context) nodeEvents, eve
 	var ended sync.WaitGroup
 	if events != nil {
 		ended.Go(func() {
-			for {
-				select {
-				case <-watching.Done():
-					return
-				case <-time.After(eventsInterval):
-					w.report(watching)
-				}
+			for poll.Sleep(watching, eventsInterval) {
+				w.report(watching)
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/muster-project/muster/internal/netprobe"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -25,10 +26,7 @@ func Lookup(ctx context.Context, dial Dial, server netip.AddrPort, name string) 
 
 // Resolve returns the addresses that one DNS server has for a name, over connections of dial.
 func Resolve(ctx context.Context, dial Dial, server netip.AddrPort, name string) ([]netip.Addr, error) {
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return dial(ctx, network, server.String())
-	}}
-	addresses, err := resolver.LookupNetIP(ctx, "ip", name)
+	addresses, err := netprobe.Resolver(dial, server).LookupNetIP(ctx, "ip", name)
 	for i, a := range addresses {
 		addresses[i] = a.Unmap()
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Rollout changes clusters in waves. All clusters of a wave have to be healthy at its end, also those that had nothing
@@ -153,10 +155,8 @@ func (r *Result) end(ctx context.Context) {
 // settle waits before the next wave, and reports whether the clusters of the waves before are healthy then.
 func (r Rollout) settle(ctx context.Context, next Wave, before []Result) bool {
 	r.Events.Settles(next)
-	select {
-	case <-ctx.Done():
+	if !poll.Sleep(ctx, r.Settle) {
 		return false
-	case <-time.After(r.Settle):
 	}
 	Each(ctx, len(before), r.AtOnce, func(i int) {
 		if before[i].Err = r.Work.Check(ctx, before[i].Cluster, 0); before[i].Err != nil {

@@ -6,6 +6,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+
+	"github.com/muster-project/muster/internal/netprobe"
 )
 
 // Network is the network of a host.
@@ -44,8 +46,5 @@ func (ownNetwork) Listen(ctx context.Context, at netip.AddrPort) (net.Listener, 
 }
 
 func (n ownNetwork) Resolve(ctx context.Context, server netip.AddrPort, name string) ([]string, error) {
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return n.Dial(ctx, network, server.String())
-	}}
-	return resolver.LookupHost(ctx, name)
+	return netprobe.Resolver(n.Dial, server).LookupHost(ctx, name)
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 const (
@@ -252,18 +254,14 @@ func (l *Lab) Reboot(ctx context.Context, name string) error {
 	if _, err := l.Run(ctx, name, "systemctl reboot"); err != nil && !errors.As(err, &gone) {
 		return fmt.Errorf("lab %s: reboot: %w", l.record.Name, err)
 	}
-	tick := time.NewTicker(sshRetry)
-	defer tick.Stop()
 	for {
 		// Before and during the shutdown this returns the old boot ID or an
 		// error. Both mean to wait.
 		if now, err := l.bootID(ctx, name); err == nil && now != before {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, sshRetry) {
 			return fmt.Errorf("lab %s: reboot %s: %w: see %s", l.record.Name, name, context.Cause(ctx), l.dir.machine(name, consoleFile))
-		case <-tick.C:
 		}
 	}
 }

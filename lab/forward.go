@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // The forwarder's process lives in the lab's namespace, and so do the
@@ -154,10 +156,7 @@ func forwardAll(ctx context.Context, l net.Listener, targets []string) {
 		}
 		if err != nil {
 			// Out of descriptors, most likely: give connections time to end.
-			select {
-			case <-ctx.Done():
-			case <-time.After(acceptPause):
-			}
+			poll.Sleep(ctx, acceptPause)
 			continue
 		}
 		open.Go(func() { forwardOne(ctx, conn, targets) })

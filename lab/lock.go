@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Creating and removing a lab requires its exclusive lock. An action on one
@@ -37,8 +39,6 @@ const lockRetry = 100 * time.Millisecond
 // lock locks the file until the returned function is called. It calls waiting
 // once if another process holds the lock.
 func lock(ctx context.Context, path string, how sharing, waiting func()) (func() error, error) {
-	tick := time.NewTicker(lockRetry)
-	defer tick.Stop()
 	for told := false; ; told = true {
 		unlock, err := tryLock(path, how)
 		if err == nil {
@@ -50,10 +50,8 @@ func lock(ctx context.Context, path string, how sharing, waiting func()) (func()
 		if !told {
 			waiting()
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, lockRetry) {
 			return nil, fmt.Errorf("wait for %s, held by another muster: %w", path, context.Cause(ctx))
-		case <-tick.C:
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Process identifies a process permanently: its ID alone may be reused some time
@@ -156,8 +157,6 @@ func (p Process) stop(ctx context.Context) error {
 	if err := p.signal(unix.SIGSTOP); err != nil {
 		return err
 	}
-	tick := time.NewTicker(stopRetry)
-	defer tick.Stop()
 	for {
 		state, err := p.State()
 		if err != nil || state == Paused {
@@ -166,10 +165,8 @@ func (p Process) stop(ctx context.Context) error {
 		if state == Stopped {
 			return fmt.Errorf("process %d has ended", p.PID)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, stopRetry) {
 			return fmt.Errorf("wait for process %d to stop: %w", p.PID, context.Cause(ctx))
-		case <-tick.C:
 		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 const (
@@ -102,8 +104,6 @@ func (l *Lab) WaitSSH(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	tick := time.NewTicker(sshRetry)
-	defer tick.Stop()
 	for {
 		client, err := l.dial(ctx, m)
 		if err == nil {
@@ -119,10 +119,8 @@ func (l *Lab) WaitSSH(ctx context.Context, name string) error {
 					name, l.dir.machine(name, consoleFile), name)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, sshRetry) {
 			return fmt.Errorf("%s: wait for SSH: %w: last try: %w: see %s", name, context.Cause(ctx), err, l.dir.machine(name, consoleFile))
-		case <-tick.C:
 		}
 	}
 }

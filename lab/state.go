@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/userdir"
 )
 
 // record is lab.json: what must stay the same each time a lab is started.
@@ -46,16 +47,7 @@ func (m machineRecord) system() system {
 }
 
 // stateRoot is the directory that holds one directory per lab.
-func stateRoot() (string, error) {
-	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
-		return filepath.Join(dir, "muster", "lab"), nil
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", fmt.Errorf("find the state directory: %w: set XDG_STATE_HOME or HOME", err)
-	}
-	return filepath.Join(home, ".local", "state", "muster", "lab"), nil
-}
+func stateRoot() (string, error) { return userdir.State("lab") }
 
 // labDir is where one lab lives.
 type labDir string

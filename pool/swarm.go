@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool/tracker"
 	"github.com/muster-project/muster/templates"
@@ -204,19 +205,7 @@ func (s *swarm) next(ctx context.Context, c *Conn, blob string) (tracker.Transfe
 
 // excuse keeps the calls to a host from ending by its silence until stop is called: it waits for others.
 func (c *Conn) excuse() (stop func()) {
-	tick, stopped := time.NewTicker(c.pool.timeout(stepTimeout)/4), make(chan struct{})
-	go func() {
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				c.heard()
-			case <-stopped:
-				return
-			}
-		}
-	}()
-	return func() { close(stopped) }
+	return poll.Every(c.pool.timeout(stepTimeout)/4, c.heard)
 }
 
 func (s *swarm) withdraw(want tracker.Want, answer chan tracker.Transfer) {

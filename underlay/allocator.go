@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -82,10 +83,7 @@ func follow[T interface{ meta() metadata }](ctx context.Context, a *Allocator, c
 			last = err.Error()
 			a.Logf("%v; trying again every %s", err, retry)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retry):
-		}
+		poll.Sleep(ctx, retry)
 	}
 }
 

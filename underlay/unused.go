@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/internal/netdump"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -42,10 +43,8 @@ func (u Uplink) Unused(ctx context.Context, all []netip.Addr) error {
 			}
 		}
 	}
-	select {
-	case <-ctx.Done():
+	if !poll.Sleep(ctx, probeTimeout) {
 		return context.Cause(ctx)
-	case <-time.After(probeTimeout):
 	}
 	var errs []error
 	for _, link := range links {

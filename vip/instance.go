@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // A Member is a control plane that may have the addresses.
@@ -284,12 +286,10 @@ func (r *running) receive(ctx context.Context, packets chan<- received) {
 		}
 		host := slices.IndexFunc(r.Members, func(h Member) bool { return h.Address == from.Addr().Unmap() })
 		if err != nil {
-			select {
-			case <-time.After(Interval): // whatever it is, it may last
-				continue
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, Interval) { // whatever it is, it may last
 				return
 			}
+			continue
 		}
 		if host < 0 || n > maxPacket {
 			continue

@@ -28,6 +28,7 @@ import (
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Signer is the signer of the requests that are checked.
@@ -86,10 +87,8 @@ func (a *Approver) Run(ctx context.Context) error {
 		if err != nil && !errors.Is(err, errRefused) && ctx.Err() == nil {
 			a.Logf("%v; trying again in %s", err, a.Retry)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, a.Retry) {
 			return nil
-		case <-time.After(a.Retry):
 		}
 	}
 }

@@ -18,11 +18,11 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/muster-project/muster/host"
-
 	"github.com/cenkalti/backoff/v5"
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -113,10 +113,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		case <-time.After(max(Every, rest)):
 		case <-changed:
 			r.direct = nil
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, rest) {
 				return nil
-			case <-time.After(rest):
 			}
 		}
 		rest = r.timed(ctx)
@@ -153,10 +151,7 @@ func (r *Reconciler) repeat(ctx context.Context, what string, f func() error) {
 		if time.Since(begun) > 6*longest { // longer than a request that fails
 			pauses.Reset()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pauses.NextBackOff()):
-		}
+		poll.Sleep(ctx, pauses.NextBackOff())
 	}
 }
 

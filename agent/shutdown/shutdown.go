@@ -74,10 +74,7 @@ func (g *Guard) Run(ctx context.Context) {
 			last = err.Error()
 			g.Logf("follow the host's shutdowns: %v; trying again", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(5 * time.Second):
-		}
+		poll.Sleep(ctx, 5*time.Second)
 	}
 }
 
@@ -144,10 +141,7 @@ func (g *Guard) Leave(ctx context.Context) {
 				ended = time.Now()
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(250 * time.Millisecond):
-		}
+		poll.Sleep(ctx, 250*time.Millisecond)
 	}
 	g.left.Store(true)
 }

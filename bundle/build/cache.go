@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // cache stores finished artifacts in separate directories:
@@ -114,8 +115,6 @@ func (c cache) lock(ctx context.Context, name string, waiting func()) (unlock fu
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	tick := time.NewTicker(lockEvery)
-	defer tick.Stop()
 	for first := true; ; first = false {
 		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
@@ -129,11 +128,9 @@ func (c cache) lock(ctx context.Context, name string, waiting func()) (unlock fu
 		if first {
 			waiting()
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, lockEvery) {
 			file.Close()
 			return nil, fmt.Errorf("wait for the lock %s: %w", file.Name(), context.Cause(ctx))
-		case <-tick.C:
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/proxier"
 )
 
@@ -73,10 +74,7 @@ func (f *feed[T]) runIfServed(ctx context.Context, from cache.ListerWatcher, kin
 			f.once.Do(func() { close(f.synced) })
 			pause = wait.Jitter(time.Minute, 0.2)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		poll.Sleep(ctx, pause)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Intervals of attempts to listen on a port in use, and of log messages about it.
@@ -56,10 +58,8 @@ func (c claimer) claim(ctx context.Context, what, addr string) (net.Listener, er
 			c.log.Warn("waiting: another service proxy runs on this node. If it is kube-proxy, stop it (`kubectl -n kube-system delete daemonset kube-proxy`); "+
 				"its rules keep working until this program has taken over. If it is muster-proxier, stop one of the two", "taken", addr, "for", what)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, portRetry) {
 			return nil, context.Cause(ctx)
-		case <-time.After(portRetry):
 		}
 	}
 }

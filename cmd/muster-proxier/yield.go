@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/proxier"
 	"github.com/muster-project/muster/proxier/kernel"
 )
@@ -47,10 +48,8 @@ func handOver(ctx context.Context, r retiring, log *slog.Logger) error {
 			log.Info("waiting for connections to Services that muster-proxier began", "left", n)
 		}
 		last = n
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, yieldTick) {
 			return context.Cause(ctx)
-		case <-time.After(yieldTick):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -48,9 +49,7 @@ func (r *progressLog) resume(state progressState) {
 		})
 		return
 	}
-	end := make(chan struct{})
-	r.stop = sync.OnceFunc(func() { close(end) })
-	go r.logWaits(end, state)
+	r.stop = poll.Every(time.Second, func() { r.logWaits(state) })
 }
 
 // runProgress shows a run while it happens: a line that stays for each task
@@ -74,25 +73,16 @@ func newProgress(ctx context.Context, s streams, p plan.Plan, begun time.Time) *
 // silence is how long a log may have no new line while hosts work.
 const silence = 30 * time.Second
 
-// logWaits logs now and then what the run waits for, where no view shows it.
-func (r *progressLog) logWaits(end <-chan struct{}, state progressState) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-end:
-			return
-		case now := <-tick.C:
-			r.mu.Lock()
-			var lines []string
-			if now.Sub(r.last) >= silence {
-				lines = state.longest(now)
-			}
-			r.mu.Unlock()
-			for _, line := range lines {
-				r.line(line)
-			}
-		}
+// logWaits logs what the run waits for after a time of silence, where no view shows it.
+func (r *progressLog) logWaits(state progressState) {
+	r.mu.Lock()
+	var lines []string
+	if time.Since(r.last) >= silence {
+		lines = state.longest(time.Now())
+	}
+	r.mu.Unlock()
+	for _, line := range lines {
+		r.line(line)
 	}
 }
 

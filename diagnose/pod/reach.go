@@ -3,26 +3,19 @@
 package pod
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/netprobe"
 )
-
-// answerTime is how long one answer may take. TCP repeats its first packet after
-// one, three and seven seconds.
-const answerTime = 10 * time.Second
 
 // apiName is the API server's name for pods.
 const apiName = "kubernetes.default.svc"
@@ -60,40 +53,14 @@ func (p *Pod) Reach(ctx context.Context, aims diagnose.Aims) diagnose.Reached {
 func (p *Pod) peer(ctx context.Context, peer diagnose.Peer) *diagnose.Finding {
 	for _, a := range peer.Addresses {
 		at := netip.AddrPortFrom(a, connectivity.EchoPort)
-		if err := call(ctx, p.ns.Dial, at, 1); err != nil {
+		if err := netprobe.Echo(ctx, p.ns.Dial, at, 1); err != nil {
 			return diagnose.Apart(peer.Host, a, err, p.route(ctx, a))
 		}
-		if err := call(ctx, p.ns.Dial, at, 64<<10); err != nil {
+		if err := netprobe.Echo(ctx, p.ns.Dial, at, 64<<10); err != nil {
 			return diagnose.Narrow(peer.Host, a, err)
 		}
 	}
 	return nil
-}
-
-// call sends bytes to an echo and compares the response.
-func call(ctx context.Context, dial diagnose.Dial, to netip.AddrPort, size int) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	conn, err := dial(ctx, "tcp", to.String())
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	if err := conn.SetDeadline(deadline); err != nil {
-		return err
-	}
-	sent, got := bytes.Repeat([]byte("muster."), size/7+1), make([]byte, size)
-	written := make(chan error, 1)
-	go func() {
-		_, err := conn.Write(sent[:size])
-		written <- err
-	}()
-	_, err = io.ReadFull(conn, got)
-	if err = errors.Join(err, <-written); err == nil && !bytes.Equal(got, sent[:size]) {
-		return errors.New("the response differs from the request")
-	}
-	return err
 }
 
 // route returns the host's route to an address.
@@ -118,27 +85,16 @@ func (p *Pod) api(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	for _, server := range aims.API {
-		if err := p.greet(ctx, server, roots); err != nil {
+		if err := netprobe.Handshake(ctx, p.ns.Dial, server, apiName, roots); err != nil {
 			return diagnose.NoAPI(server, err)
 		}
 	}
 	return nil
 }
 
-func (p *Pod) greet(ctx context.Context, server netip.AddrPort, roots *x509.CertPool) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	conn, err := p.ns.Dial(ctx, "tcp", server.String())
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: apiName, MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
-}
-
 // dns looks up the API server's name.
 func (p *Pod) dns(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
 	for _, server := range aims.DNS {
 		errs := make([]error, questions)

@@ -17,7 +17,9 @@ import (
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/netprobe"
 	"github.com/muster-project/muster/internal/pathmtu"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 const (
@@ -68,7 +70,7 @@ func try(ctx context.Context, p *Pod, dial diagnose.Dial, a connectivity.Attempt
 	case connectivity.Ping:
 		err = ping(ctx, a.To)
 	case connectivity.Echo:
-		err = repeat(ctx, func(ctx context.Context) error { return call(ctx, dial, a.To, 1) })
+		err = repeat(ctx, func(ctx context.Context) error { return netprobe.Echo(ctx, dial, a.To, 1) })
 	case connectivity.Name:
 		err = repeat(ctx, func(ctx context.Context) error { return diagnose.Lookup(ctx, dial, a.To, a.Name) })
 	case connectivity.Size:
@@ -91,10 +93,8 @@ func repeat(ctx context.Context, once func(context.Context) error) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pauseTime) {
 			return err
-		case <-time.After(pauseTime):
 		}
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/netprobe"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -78,15 +78,8 @@ type Frontend struct {
 	}
 }
 
-const (
-	// answerTime is how long one answer may take. TCP repeats its first packet after one, three
-	// and seven seconds.
-	answerTime = 10 * time.Second
-	// refusalTime is how long the refusal of a datagram may take.
-	refusalTime = time.Second
-	// atOnce is how many connections a node opens at the same time.
-	atOnce = 32
-)
+// atOnce is how many connections a node opens at the same time.
+const atOnce = 32
 
 // Probe tests a Service from a host. dials has the network of the host and, if there is one, that
 // of a pod.
@@ -116,7 +109,9 @@ func try(ctx context.Context, dial diagnose.Dial, aims Aims) Tried {
 		all.Go(func() {
 			room <- struct{}{}
 			defer func() { <-room }()
-			t.Targets[i] = connect(ctx, dial, target)
+			if err := netprobe.Connect(ctx, dial, target.Network, target.At); err != nil {
+				t.Targets[i] = diagnose.Reason(err)
+			}
 		})
 	}
 	all.Wait()
@@ -124,7 +119,7 @@ func try(ctx context.Context, dial diagnose.Dial, aims Aims) Tried {
 }
 
 func (t *Tried) lookUp(ctx context.Context, dial diagnose.Dial, aims Aims) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
 	addresses, err := diagnose.Resolve(ctx, dial, aims.DNS, aims.Name)
 	var dns *net.DNSError
@@ -138,32 +133,6 @@ func (t *Tried) lookUp(ctx context.Context, dial diagnose.Dial, aims Aims) {
 	}
 }
 
-// connect returns why a target cannot be reached. A datagram without an answer may have been
-// received, so only a refusal counts.
-func connect(ctx context.Context, dial diagnose.Dial, t Target) string {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	conn, err := dial(ctx, t.Network, t.At.String())
-	if err != nil {
-		return diagnose.Reason(err)
-	}
-	defer conn.Close()
-	if t.Network != "udp" {
-		return ""
-	}
-	if err := conn.SetDeadline(time.Now().Add(refusalTime)); err != nil {
-		return err.Error()
-	}
-	_, err = conn.Write(nil)
-	if err == nil {
-		_, err = conn.Read(make([]byte, 1))
-	}
-	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		return ""
-	}
-	return diagnose.Reason(err)
-}
-
 // explanations is the page of muster-proxier that explains Services.
 const explanations = "http://127.0.0.1:10249/debug/explain"
 
@@ -171,7 +140,7 @@ const explanations = "http://127.0.0.1:10249/debug/explain"
 const unknownService = "no Service of this proxier has that"
 
 func proxier(ctx context.Context, h *host.Host, page, service string) Proxier {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
 	if _, err := os.Stat(h.Path(templates.UnitDir + "/" + templates.ProxierService)); err != nil {
 		return Proxier{Other: true}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 	"github.com/muster-project/muster/templates"
 )
@@ -169,10 +170,8 @@ func (c *cluster) watch(ctx context.Context) error {
 				return fmt.Errorf("the machine %s has stopped: `muster lab console --name %s %[1]s` shows why, in a run with -keep", m.Name, c.lab.Name())
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 5*time.Second) {
 			return nil
-		case <-time.After(5 * time.Second):
 		}
 	}
 }

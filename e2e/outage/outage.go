@@ -21,6 +21,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 const (
@@ -106,10 +108,7 @@ func (w *Writer) run(ctx context.Context) {
 	defer close(w.ended)
 	for n := 1; ctx.Err() == nil; n++ {
 		w.note(ctx, n, w.write(ctx, n))
-		select {
-		case <-ctx.Done():
-		case <-time.After(w.pause):
-		}
+		poll.Sleep(ctx, w.pause)
 	}
 }
 
@@ -202,10 +201,8 @@ func During(ctx context.Context, writers []*Writer, event func() error) ([]Outag
 	all := make([]Outage, len(writers))
 	for i, w := range writers {
 		for !w.calmSince(begun) {
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, pause) {
 				return all, fmt.Errorf("by %s: writes are not answered again: %w\n%s", w.Name, context.Cause(ctx), w.outage(begun))
-			case <-time.After(pause):
 			}
 		}
 		all[i] = w.outage(begun)

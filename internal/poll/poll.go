@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package poll repeats a question until it has the answer that is waited for.
+// Package poll has the ways to wait: Until and Within for a condition, Every for work in the background, and
+// Sleep between the rounds of a loop. Pauses that grow after errors are those of github.com/cenkalti/backoff.
 package poll
 
 import (
@@ -38,10 +39,8 @@ func Until(ctx context.Context, attempt func(context.Context) (done bool, err er
 		if done, err := attempt(ctx); done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !Sleep(ctx, pause(time.Since(begun), time.Since(start))) {
 			return context.Cause(ctx)
-		case <-time.After(pause(time.Since(begun), time.Since(start))):
 		}
 	}
 }
@@ -107,4 +106,14 @@ func Every(interval time.Duration, do func()) (stop func()) {
 		}
 	}()
 	return sync.OnceFunc(func() { close(end); <-ended })
+}
+
+// Sleep waits for a time, and reports whether that has passed before ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Handover removes what kube-proxy left, once the successor handles the Services.
@@ -48,10 +50,8 @@ func (h *Handover) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			h.Log.Error("what kube-proxy left is not cleared yet; trying again", "in", h.Every, "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, h.Every) {
 			return
-		case <-time.After(h.Every):
 		}
 	}
 }

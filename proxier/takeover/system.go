@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/proxier"
 )
 
@@ -153,10 +154,8 @@ func clearSets(ctx context.Context, r Remains) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

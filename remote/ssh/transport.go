@@ -13,6 +13,8 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 	xssh "golang.org/x/crypto/ssh"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // transport is one SSH connection to the host. The mutex of its Conn guards the
@@ -71,9 +73,7 @@ func (c *Conn) session(ctx context.Context) (*transport, *xssh.Session, error) {
 		if refusals++; refusals >= 7 && !c.give(t) {
 			return nil, nil, fmt.Errorf("%w: it allows no sessions (MaxSessions in its sshd_config)", err)
 		}
-		select {
-		case <-time.After(wait.NextBackOff()):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, wait.NextBackOff()) {
 			return nil, nil, context.Cause(ctx)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -43,10 +44,8 @@ func measure(ctx context.Context, o options, progress io.Writer) (all []result, 
 		return nil, err
 	}
 	c.Logf("waiting for %s", o.settle)
-	select {
-	case <-ctx.Done():
+	if !poll.Sleep(ctx, o.settle) {
 		return nil, context.Cause(ctx)
-	case <-time.After(o.settle):
 	}
 	used, err := workingSets(ctx, client, "cp-1", "w-1")
 	if err != nil {

@@ -225,10 +225,8 @@ func (b *bench) await(ctx context.Context, check func() error) error {
 
 // wait returns after some time, with an error if a rack has ended meanwhile.
 func (b *bench) wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
+	if !poll.Sleep(ctx, d) {
 		return context.Cause(ctx)
-	case <-time.After(d):
-		return b.crashed()
 	}
+	return b.crashed()
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -137,10 +138,8 @@ func (b *bench) awaitRecovery(ctx context.Context) (leader string, err error) {
 		if leader, err = b.leader(ctx); err == nil {
 			return leader, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 5*time.Second) {
 			return "", fmt.Errorf("the cluster does not recover: %w", errors.Join(context.Cause(ctx), err))
-		case <-time.After(5 * time.Second):
 		}
 	}
 }
