@@ -7,6 +7,8 @@ package main
 
 import (
 	"os"
+
+	"github.com/muster-project/muster/internal/shimcmd"
 )
 
-func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }
+func main() { os.Exit(shimcmd.Main()) }

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nodecmd
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/host"
+
+	"github.com/muster-project/muster/agent/reconciler"
+	"github.com/muster-project/muster/templates"
+)
+
+// cniConfig turns the subnet that flanneld was given into the configuration
+// that the container runtime reads. flanneld's unit runs it each time flanneld
+// becomes ready.
+func cniConfig(_ context.Context, args []string, _ io.Reader, _ io.Writer) error {
+	flags := flag.NewFlagSet("cni-config", flag.ContinueOnError)
+	subnetEnv := flags.String("subnet-env", templates.FlannelSubnetEnv, "file that flanneld writes")
+	out := flags.String("out", templates.CNIConflistPath, "CNI configuration to write")
+	underlay := flags.Bool("underlay", false, "pods may have addresses of the machines' network")
+	headroom := flags.Int("headroom", 0, "`bytes` by which the MTU of pods is less than flannel's")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	env, err := os.ReadFile(*subnetEnv)
+	if err != nil {
+		return err
+	}
+	conf, err := reconciler.Conflist(string(env))
+	if err != nil {
+		return fmt.Errorf("%s: %w", *subnetEnv, err)
+	}
+	conf.Underlay, conf.Headroom = *underlay, *headroom
+	data, err := conf.Render()
+	if err != nil {
+		return err
+	}
+	h := &host.Host{Root: "/", Now: time.Now}
+	return h.WriteFile(*out, 0o644, "", strings.NewReader(string(data)))
+}
