@@ -9,9 +9,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/muster-project/muster/plan/step"
-
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // Timeouts for a host that sends no data. If its disk hangs, its sshd may still answer,
@@ -65,8 +65,15 @@ func silent(watched context.Context, err error) error {
 func ask[T any](ctx context.Context, c *Conn, limit time.Duration, r protocol.Request) (T, error) {
 	watched, _, stop := watch(ctx, c.pool.timeout(limit), "call "+string(r.Op))
 	defer stop()
+	c.debug("call", string(r.Op))
 	answer, err := protocol.Call[T](watched, c.session, r)
 	return answer, c.reason(watched, err)
+}
+
+func (c *Conn) debug(kind, text string) {
+	if debug := c.pool.SSH.Debug; debug != nil {
+		debug(c.name + ": " + kind + ": " + mask.Text(text))
+	}
 }
 
 // listen makes a call that has many answers. Requests of the host in the meantime also
@@ -77,6 +84,7 @@ func (c *Conn) listen(ctx context.Context, limit time.Duration, r protocol.Reque
 	defer c.hears(heard)()
 	return c.reason(watched, protocol.Stream(watched, c.session, r, func(e step.Event) {
 		heard()
+		c.debug(string(e.State), e.Text)
 		each(e)
 	}))
 }

@@ -26,7 +26,7 @@ import (
 
 func newAddonsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "addons", Short: "Switch add-ons on and off, such as metrics-server",
+		Use: "addons", Short: "Enable and disable add-ons in the inventory",
 		Long: "Add-ons are programs of other projects that run in the cluster. The inventory file has those that are switched on, as `addons: [metrics-server]`. " +
 			"`enable` and `disable` change only that entry of the file; `muster apply` then changes the cluster.\n\n" +
 			"The objects of an add-on that is switched off are deleted, but not its data: `muster apply --delete-data NAME` deletes that, too.",
@@ -51,7 +51,8 @@ func newAddonsListCommand() *cobra.Command {
 	var o addonsListOptions
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all add-ons, and which are switched on", Args: cobra.NoArgs,
-		RunE: runE(o.run),
+		Example: "muster addons list",
+		RunE:    runE(o.run),
 	}
 	o.add(cmd)
 	addOutput(cmd, &o.output)
@@ -121,7 +122,8 @@ func newAddonsSetCommand(verb string, on bool) *cobra.Command {
 	o := addonsSetOptions{on: on}
 	cmd := &cobra.Command{
 		Use: verb + " NAME...", Short: strings.ToUpper(verb[:1]) + verb[1:] + " add-ons in the inventory file", Args: cobra.MinimumNArgs(1),
-		RunE: runE(o.run),
+		Example: "muster addons " + verb + " metrics-server",
+		RunE:    runE(o.run),
 	}
 	o.add(cmd)
 	return cmd
@@ -147,8 +149,7 @@ func setAddons(s streams, flags clusterFlags, names []string, on bool) error {
 		}
 	}
 	if bytes.Equal(text, before) {
-		_, err := fmt.Fprintf(s.out, "%s has it like that already: nothing was changed.\n", flags.file)
-		return err
+		return s.resultf("%s has it like that already: nothing was changed.", flags.file)
 	}
 	if err := inventoryfile.Replace(flags.file, text); err != nil {
 		return err
@@ -168,6 +169,5 @@ func setAddons(s streams, flags clusterFlags, names []string, on bool) error {
 	if _, has := inv.Addon(catalogue.LocalPath); needs && !has && len(registry.Options["storageClass"]) == 0 {
 		says += "\n" + prose.Paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` before.")
 	}
-	_, err = fmt.Fprintln(s.out, says)
-	return err
+	return s.resultf("%s", says)
 }

@@ -20,8 +20,9 @@ type adoptOptions struct {
 func newAdoptCommand() *cobra.Command {
 	var o adoptOptions
 	cmd := &cobra.Command{
-		Use:   "adopt",
-		Short: "Take over a running kubeadm cluster, with its pods and data",
+		Use:     "adopt",
+		Short:   "Take over a running kubeadm cluster, with its pods and data",
+		Example: "muster cluster adopt --dry-run",
 		Long: "Replaces the static pods, the kubelet, containerd, kube-proxy and flannel of a kubeadm cluster by muster's services, host by host. " +
 			"The cluster keeps its CAs, tokens, networks and data, and pods keep running. `muster inventory import` writes the inventory.\n\n" +
 			"It first reports where the inventory differs from the cluster and which settings would be lost, and asks. " +

@@ -22,8 +22,9 @@ type initOptions struct {
 func newInitCommand() *cobra.Command {
 	var o initOptions
 	cmd := &cobra.Command{
-		Use:   "init",
-		Short: "Install the cluster of the inventory",
+		Use:     "init",
+		Short:   "Install a cluster",
+		Example: "muster init\nmuster init -f prod.yaml --use",
 
 		SuggestFor: []string{"create", "deploy", "install", "up"},
 		Long: "Checks the hosts, installs the cluster, tests a pod on every node, creates a backup, and adds\n" +
@@ -55,8 +56,9 @@ type applyOptions struct {
 func newApplyCommand() *cobra.Command {
 	var o applyOptions
 	cmd := &cobra.Command{
-		Use:   "apply [HOST... | FILE]",
-		Short: "Make the cluster, or some of its hosts, as the inventory says",
+		Use:     "apply [HOST... | FILE]",
+		Short:   "Change the cluster to match the inventory",
+		Example: "muster apply\nmuster apply w-1 w-2\nmuster apply friday.plan",
 		Long: "Makes the cluster, or the named hosts of it, as the inventory says: installs what is missing, mends what was changed, and restarts " +
 			"only what has to be. `muster plan` says beforehand what that is.\n\n" +
 			"With the FILE of `muster plan -o FILE` it does exactly that. If anything has changed since, it lists what, and changes nothing; the exit code is 8 then.\n\n" +
@@ -66,7 +68,7 @@ func newApplyCommand() *cobra.Command {
 			"A host that loses a role is drained, reset and installed again, after a question.\n\n" +
 			"Hosts that cannot be reached are left out and named; the exit code is 6 then. Without a quorum of etcd, and if this run cannot start one, nothing is changed.\n\n" +
 			"It also renews certificates that are due. Hosts do that themselves, too.",
-		SuggestFor: []string{"certs", "renew", "update", "upgrade"},
+		SuggestFor: []string{"renew", "update"},
 		RunE:       o.runE(changes, o.run),
 	}
 	o.addRun(cmd)
@@ -90,8 +92,9 @@ type joinOptions struct{ clusterFlags }
 func newJoinCommand() *cobra.Command {
 	var o joinOptions
 	cmd := &cobra.Command{
-		Use:   "join HOST...",
-		Short: "Add hosts of the inventory to the running cluster",
+		Use:     "join HOST...",
+		Short:   "Add hosts of the inventory to the running cluster",
+		Example: "muster cluster join w-3 w-4",
 		Long: "Installs the named hosts, has them join, and tests a pod on each. Workers need nothing on other hosts but certificates that a control plane signs; " +
 			"a new control plane or member of etcd is made known to the others.",
 		Args: cobra.MinimumNArgs(1),
@@ -108,9 +111,10 @@ func (o *joinOptions) run(ctx context.Context, c *session, hosts []string) error
 
 func newPhaseCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "phase NAME",
-		Short: "Do one phase of the install alone",
-		Long:  "Phases, in the order of an install. What a phase needs from others has to be done already.",
+		Use:     "phase NAME",
+		Short:   "Run one phase of the install",
+		Example: "muster cluster phase coredns",
+		Long:    "Phases, in the order of an install. What a phase needs from others has to be done already.",
 	}
 	for _, phase := range all.Phases() {
 		cmd.AddCommand(newOnePhaseCommand(phase))
@@ -127,7 +131,8 @@ func newOnePhaseCommand(phase phases.Phase) *cobra.Command {
 	o := onePhaseOptions{phase: phase}
 	cmd := &cobra.Command{
 		Use: phase.Name(), Short: strings.ToUpper(phase.About()[:1]) + phase.About()[1:], Args: cobra.NoArgs,
-		RunE: o.runE(changes, o.run),
+		Example: "muster cluster phase " + phase.Name(),
+		RunE:    o.runE(changes, o.run),
 	}
 	o.addRun(cmd)
 	o.addYes(cmd)

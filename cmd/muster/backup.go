@@ -27,7 +27,8 @@ func newBackupCommand() *cobra.Command {
 		Long: "Every control plane creates backups by itself (`backup:` in the inventory). Each one has the database, the CA keys and the inventory, is " +
 			"encrypted, and is restored on the spot to test it. `muster restore` makes a cluster of one.",
 	}
-	cmd.AddCommand(newBackupListCommand("list"), newBackupCreateCommand(), newBackupDownloadCommand())
+	addGroup(cmd, changing, newBackupCreateCommand())
+	addGroup(cmd, reading, newBackupListCommand("list"), newBackupDownloadCommand())
 	return cmd
 }
 
@@ -38,7 +39,8 @@ func newBackupListCommand(name string) *cobra.Command {
 	var o backupListOptions
 	cmd := &cobra.Command{
 		Use: name, Short: "List the backups, and whether each can be restored", Args: cobra.NoArgs,
-		RunE: o.runE(reads, o.run),
+		Example: "muster backup list",
+		RunE:    o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	addOutput(cmd, &o.output)
@@ -48,7 +50,7 @@ func newBackupListCommand(name string) *cobra.Command {
 func (o *backupListOptions) run(ctx context.Context, c *session, _ []string) error {
 	all, unreadable, failed := c.Backups(ctx)
 	for _, problem := range unreadable {
-		fmt.Fprintln(c.err, problem)
+		c.notef("%s", problem)
 	}
 	var err error
 	if o.output.structured() {
@@ -95,7 +97,8 @@ func newBackupCreateCommand() *cobra.Command {
 	var o backupCreateOptions
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create and test a backup now", Args: cobra.NoArgs,
-		RunE: o.runE(reads, o.run),
+		Example: "muster backup create --to backups/",
+		RunE:    o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	addKeys(cmd, &o.keyFiles)
@@ -112,11 +115,11 @@ func (o *backupCreateOptions) run(ctx context.Context, c *session, _ []string) e
 	if made.Backup.Name == "" {
 		return err
 	}
-	fmt.Fprintf(c.out, "%s on %s: revision %d, %s", made.Backup.Name, made.On, made.Revision, atomicfile.Size(made.Backup.Size))
+	tested := ""
 	if made.Restorable {
-		fmt.Fprint(c.out, ", restored and opened to test it")
+		tested = ", restored and opened to test it"
 	}
-	fmt.Fprintln(c.out)
+	c.say("%s on %s: revision %d, %s%s", made.Backup.Name, made.On, made.Revision, atomicfile.Size(made.Backup.Size), tested)
 	if o.to == "" || !made.Restorable {
 		c.warn(made.KeyWarning(keys))
 		return err
@@ -134,7 +137,9 @@ func newBackupDownloadCommand() *cobra.Command {
 	var o backupDownloadOptions
 	cmd := &cobra.Command{
 		Use: "download [BACKUP]", Short: "Download a backup, or the newest one that can be restored", Args: cobra.MaximumNArgs(1),
-		RunE: o.runE(reads, o.run),
+		Example:           "muster backup download --to backups/",
+		ValidArgsFunction: o.complete,
+		RunE:              o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	addKeys(cmd, &o.keyFiles)
@@ -160,6 +165,20 @@ func (o *backupDownloadOptions) run(ctx context.Context, c *session, args []stri
 	return errors.Join(errors.New("no control plane has a backup that can be restored: `muster backup create` creates one"), failed)
 }
 
+// complete lists the backups of the control planes that answer soon. It asks for no password.
+func (o *backupDownloadOptions) complete(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+	if c, err := cluster.Open(o.file, cluster.Options{Guest: true, Need: cluster.NeedNothing}); err == nil {
+		defer c.Close()
+		all, _, _ := c.Backups(ctx)
+		for _, b := range all {
+			names = append(names, strings.TrimSuffix(b.Backup.Name, ".backup"))
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
 // download saves a backup in a directory.
 func download(ctx context.Context, c *session, b cluster.Backup, dir string, keys []age.Identity) error {
 	saved, err := c.SaveBackup(ctx, b, dir, keys)
@@ -171,8 +190,7 @@ func download(ctx context.Context, c *session, b cluster.Backup, dir string, key
 	} else {
 		c.warn(cmp.Or(b.KeyWarning(keys), "the backup cannot be restored from here: "+saved.Untested))
 	}
-	_, err = fmt.Fprintf(c.out, "%s: `muster restore %s` makes a cluster of it\n", saved.Path, cmdline.Quote(saved.Path))
-	return err
+	return c.resultf("%s: `muster restore %s` makes a cluster of it", saved.Path, cmdline.Quote(saved.Path))
 }
 
 // requireKeys is readKeys for a command that needs one.

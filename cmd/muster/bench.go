@@ -33,8 +33,9 @@ type benchNetworkOptions struct {
 func newBenchNetworkCommand() *cobra.Command {
 	var o benchNetworkOptions
 	cmd := &cobra.Command{
-		Use:   "network [FROM TO]",
-		Short: "Measure throughput, latency and requests per second",
+		Use:     "network [FROM TO]",
+		Short:   "Measure throughput, latency and requests per second",
+		Example: "muster debug bench network w-1 w-2",
 		Long: "Measure how fast the network from one node to another is, by default between the first two workers: from host to host, from pod to pod on two nodes and on one, " +
 			"by a ClusterIP, by the name of a headless Service, and by a NodePort. The same node twice measures the paths within it.\n\n" +
 			"Throughput is that of one TCP connection. Latency is the time until one byte has returned: the median, and the 99th percentile. " +

@@ -47,8 +47,9 @@ type bundleBuildOptions struct {
 func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleBuildOptions{choice: choice}
 	cmd := &cobra.Command{
-		Use:   "build",
-		Short: "Make a bundle, or update one",
+		Use:     "build",
+		Short:   "Build or update a bundle",
+		Example: "muster bundle build\nmuster bundle build --arch amd64,arm64 --addons all",
 		Long: "Builds each artifact from its sources, or takes it from the cache if nothing it is\n" +
 			"made from has changed. What is in the bundle already and not asked for stays in it.",
 		Args: cobra.NoArgs,
@@ -69,7 +70,7 @@ func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
 }
 
 func (o *bundleBuildOptions) run(ctx context.Context, s streams, _ []string) error {
-	o.settings.Progress = func(e build.Event) { fmt.Fprintln(s.err, eventLine(e)) }
+	o.settings.Progress = func(e build.Event) { printFolded(s.err, eventLine(e)) }
 	var err error
 	if o.settings.Kubernetes, err = o.choice.version(); err != nil {
 		return fmt.Errorf("build bundle: %w", err)
@@ -85,10 +86,9 @@ func (o *bundleBuildOptions) run(ctx context.Context, s streams, _ []string) err
 	if err != nil {
 		return fmt.Errorf("build bundle: %w", err)
 	}
-	fmt.Fprintf(s.out, "bundle %s in %s: %d artifacts, %s stored, %s unpacked, built in %s\n", b.Version(), b.Dir(),
+	return s.resultf("bundle %s in %s: %d artifacts, %s stored, %s unpacked, built in %s", b.Version(), b.Dir(),
 		len(b.Artifacts()), prose.Bytes(total(b, bundle.Artifact.BlobSize)), prose.Bytes(total(b, bundle.Artifact.Size)),
 		time.Since(begin).Round(100*time.Millisecond))
-	return nil
 }
 
 func checkReproducible(ctx context.Context, s streams, settings build.Options, names []string) error {
@@ -114,10 +114,11 @@ type bundleListOptions struct {
 func newBundleListCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleListOptions{choice: choice}
 	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the artifacts of a bundle",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "list",
+		Short:   "List the artifacts of a bundle",
+		Example: "muster bundle list",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
 	addOutput(cmd, &o.output)
@@ -140,10 +141,11 @@ type bundleVerifyOptions struct{ choice *bundleChoice }
 func newBundleVerifyCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleVerifyOptions{choice: choice}
 	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Read a whole bundle and name all that is damaged or missing",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "verify",
+		Short:   "Read a whole bundle and name all that is damaged or missing",
+		Example: "muster bundle verify",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	addBundle(cmd, &choice.dir)
 	return cmd
@@ -161,8 +163,7 @@ func (o *bundleVerifyOptions) run(ctx context.Context, s streams, _ []string) er
 	if len(faults) > 0 {
 		return fmt.Errorf("verify bundle %s: %d faults; %s", b.Dir(), len(faults), repairHint(b))
 	}
-	fmt.Fprintf(s.out, "bundle %s in %s: %d artifacts are whole\n", b.Version(), b.Dir(), len(b.Artifacts()))
-	return nil
+	return s.resultf("bundle %s in %s: %d artifacts are whole", b.Version(), b.Dir(), len(b.Artifacts()))
 }
 
 func listTable(out io.Writer, b *bundle.Bundle) error {

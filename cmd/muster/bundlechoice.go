@@ -84,10 +84,11 @@ type bundleVersionsOptions struct{ output format }
 func newBundleVersionsCommand() *cobra.Command {
 	var o bundleVersionsOptions
 	cmd := &cobra.Command{
-		Use:   "versions",
-		Short: "List versions of Kubernetes and their bundles",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "versions",
+		Short:   "List versions of Kubernetes and their bundles",
+		Example: "muster bundle versions",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	addOutput(cmd, &o.output)
 	return cmd

@@ -28,8 +28,9 @@ type bundlePackOptions struct {
 func newBundlePackCommand(choice *bundleChoice) *cobra.Command {
 	o := bundlePackOptions{choice: choice}
 	cmd := &cobra.Command{
-		Use:   "pack",
-		Short: "Write a bundle to one file, for another computer",
+		Use:     "pack",
+		Short:   "Write a bundle to one file, for another computer",
+		Example: "muster bundle pack --to offline/",
 		Long: "muster opens the file as it is: beside the program muster or in the working directory, where it needs no\n" +
 			"flag, or named by --bundle. The file is not larger than the directory, and has the signature, if there is one.",
 		Args: cobra.NoArgs,

@@ -21,7 +21,8 @@ import (
 
 func newCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "certs", Short: "Show the certificates of hosts, and replace the CAs"}
-	cmd.AddCommand(newCertsStatusCommand(), newRotateCACommand())
+	addGroup(cmd, changing, newRotateCACommand())
+	addGroup(cmd, reading, newCertsStatusCommand())
 	return cmd
 }
 
@@ -41,6 +42,7 @@ func newCertsStatusCommand() *cobra.Command {
 	var o certsStatusOptions
 	cmd := &cobra.Command{
 		Use: "status [HOST...]", Short: "Show all certificates, and whether they are renewed",
+		Example: "muster certs status",
 		Long: "Show each certificate of each host: the CA that signed it, its names, and how long it is still valid.\n" +
 			"Hosts renew their certificates themselves. A ! marks those that should have been renewed by now, and CAs\n" +
 			"that have to be replaced within a year. The exit code is 0 if there are none and 1 if there are some.\n\n" +

@@ -26,8 +26,9 @@ type checkOptions struct {
 func newCheckCommand() *cobra.Command {
 	var o checkOptions
 	cmd := &cobra.Command{
-		Use:   "check [HOST...]",
-		Short: "Check that the hosts can carry a cluster",
+		Use:     "check [HOST...]",
+		Short:   "Check that the hosts meet the requirements",
+		Example: "muster check\nmuster check w-3 --ignore swap",
 		Long: "Asks every host of the inventory, or the named ones, and judges it by every check, all\n" +
 			"in one report; then has the hosts try to reach each other. Nothing is changed on the\n" +
 			"hosts but that the program muster-node is uploaded to them. With --fix, what other\n" +

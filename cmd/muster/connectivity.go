@@ -39,8 +39,9 @@ type testConnectivityOptions struct {
 func newTestConnectivityCommand() *cobra.Command {
 	var o testConnectivityOptions
 	cmd := &cobra.Command{
-		Use:   "connectivity [HOST...]",
-		Short: "Test connections between all nodes, and their MTU",
+		Use:     "connectivity [HOST...]",
+		Short:   "Test connections between all nodes, and their MTU",
+		Example: "muster debug test connectivity",
 		Long: "Test the connections between all nodes, or between the named ones: from host to host and from pod to pod, the largest packet between pods, and from each node a Service, " +
 			"the NodePorts of the others and DNS, by IPv4 and IPv6. What fails is named with its likely cause and what to do.\n\n" +
 			fmt.Sprintf("In clusters of up to %d nodes all pairs are tested. In larger ones each node tries 20 others and is tried by 20; --peers changes that.\n\n", connectivity.EveryPair) +

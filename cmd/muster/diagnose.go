@@ -37,8 +37,9 @@ type diagnoseServiceOptions struct {
 func newDiagnoseServiceCommand() *cobra.Command {
 	var o diagnoseServiceOptions
 	cmd := &cobra.Command{
-		Use:   "service [NAMESPACE/]NAME [HOST...]",
-		Short: "Follow the way to a Service, and name the first broken link",
+		Use:     "service [NAMESPACE/]NAME [HOST...]",
+		Short:   "Find why a Service does not answer",
+		Example: "muster debug diagnose service web -n shop",
 		Long: "Follow the way from the name of a Service to the program behind it: DNS, the Service, its pods, their endpoints, network policies, the service proxy of each node, " +
 			"and real connections from all nodes, or the named ones, and from a pod on each. The first broken link is named with its evidence and what to do.\n\n" +
 			"If only some clients get no connection, --from tries it from one of these pods.\n\n" +
@@ -162,8 +163,9 @@ type diagnoseStuckOptions struct {
 func newDiagnoseStuckCommand() *cobra.Command {
 	var o diagnoseStuckOptions
 	cmd := &cobra.Command{
-		Use:   "stuck [NAMESPACE]",
-		Short: "Find what is not deleted or does not start, and why",
+		Use:     "stuck [NAMESPACE]",
+		Short:   "Find what is not deleted or does not start, and why",
+		Example: "muster debug diagnose stuck -n shop",
 		Long: "Find objects that should have been deleted a minute ago or earlier: pods, volumes, namespaces, custom objects and others; pods that stay Pending; and APIs and webhooks " +
 			"without a program, which keep all namespaces from being deleted. Each is listed with its cause, and what to do without a loss. Where only a forced deletion is left, " +
 			"the text says what that loses.\n\n" +

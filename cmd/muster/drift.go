@@ -41,10 +41,11 @@ type driftOptions struct {
 func newDriftCommand() *cobra.Command {
 	var o driftOptions
 	cmd := &cobra.Command{
-		Use: "drift", Short: "Compare the cluster with the inventory, for a timer",
-		Long: "Compares all hosts with the inventory, as `muster plan` does, and changes none of them. " + driftCodes,
-		Args: cobra.NoArgs,
-		RunE: o.runE(visits, o.run),
+		Use: "drift", Short: "Report differences from the inventory, for a timer",
+		Example: "muster drift --metrics muster.prom",
+		Long:    "Compares all hosts with the inventory, as `muster plan` does, and changes none of them. " + driftCodes,
+		Args:    cobra.NoArgs,
+		RunE:    o.runE(visits, o.run),
 	}
 	o.add(cmd)
 	addOutput(cmd, &o.output)
@@ -141,8 +142,9 @@ func newFleetDriftCommand() *cobra.Command {
 	var o fleetDriftOptions
 	cmd := &cobra.Command{
 		Use: "drift [PATH...]", Short: "Compare the clusters with their inventories, for a timer",
-		Long: "Runs `muster drift` for each cluster. " + driftCodes,
-		RunE: runE(o.run),
+		Example: "muster fleet drift clusters/ --metrics muster.prom",
+		Long:    "Runs `muster drift` for each cluster. " + driftCodes,
+		RunE:    runE(o.run),
 	}
 	o.add(cmd)
 	addBundle(cmd, &o.bundle)

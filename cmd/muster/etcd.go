@@ -17,7 +17,8 @@ func newEtcdCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "etcd", Short: "Show and maintain the members of etcd"}
 	whatIf := &cobra.Command{Use: "what-if", Short: "Show what a change would mean, and change nothing"}
 	whatIf.AddCommand(newEtcdWhatIfCommand())
-	cmd.AddCommand(newEtcdMembersCommand(), newBackupListCommand("snapshots"), whatIf, newEtcdDefragCommand(), newRecoverCommand())
+	addGroup(cmd, changing, newEtcdDefragCommand(), newRecoverCommand())
+	addGroup(cmd, reading, newEtcdMembersCommand(), newBackupListCommand("snapshots"), whatIf)
 	return cmd
 }
 
@@ -36,7 +37,8 @@ func newEtcdMembersCommand() *cobra.Command {
 	var o etcdOptions
 	return o.command(&cobra.Command{
 		Use: "members", Short: "List the members and their health", Args: cobra.NoArgs,
-		RunE: o.runE(reads, o.runMembers),
+		Example: "muster etcd members",
+		RunE:    o.runE(reads, o.runMembers),
 	})
 }
 
@@ -52,7 +54,8 @@ func newEtcdWhatIfCommand() *cobra.Command {
 	var o etcdOptions
 	return o.command(&cobra.Command{
 		Use: "remove HOST", Short: "Show whether etcd would keep its quorum without a member", Args: cobra.ExactArgs(1),
-		RunE: o.runE(reads, o.runWhatIf),
+		Example: "muster etcd what-if remove cp-2",
+		RunE:    o.runE(reads, o.runWhatIf),
 	})
 }
 
@@ -71,8 +74,9 @@ func newEtcdDefragCommand() *cobra.Command {
 	var o etcdOptions
 	cmd := &cobra.Command{
 		Use: "defrag", Short: "Return unused disk space, one member at a time", Args: cobra.NoArgs,
-		Long: "Returns unused disk space, one member at a time. If a database is near its quota, it also compacts the history, and disarms the alarm that blocks writes.",
-		RunE: o.runE(reads, o.runDefrag),
+		Example: "muster etcd defrag",
+		Long:    "Returns unused disk space, one member at a time. If a database is near its quota, it also compacts the history, and disarms the alarm that blocks writes.",
+		RunE:    o.runE(reads, o.runDefrag),
 	}
 	cmd.Flags().BoolVar(&o.force, "force", false, "also members with little unused space")
 	return o.command(cmd)

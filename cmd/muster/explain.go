@@ -25,8 +25,9 @@ import (
 
 func newExplainCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "explain FAULT|exit CODE",
-		Short: "Explain a fault by its name, or a container's exit code",
+		Use:     "explain FAULT|exit CODE",
+		Short:   "Explain a fault by its name, or a container's exit code",
+		Example: "muster debug explain exit 137\nmuster debug explain pods-apart",
 		Long: "Explain a fault or a check by the name that it has in the documents and with `-o json`, such as `muster explain pods-apart`, or what the exit code of a container means: " +
 			"`muster explain exit 137`. No host is contacted.",
 		Args: cobra.RangeArgs(1, 2),

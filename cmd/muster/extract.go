@@ -43,8 +43,8 @@ func newBundleExtractCommand(choice *bundleChoice) *cobra.Command {
 			"for the hosts; if the bundle has both architectures, crictl is for amd64 and crictl-arm64 for arm64.\n\n" +
 			"The bundle of a release has all four. `muster bundle build --group client` adds helm, k9s and\n" +
 			"crictl to your own.",
-		Example: "  muster bundle extract kubectl helm k9s --to ~/.local/bin\n" +
-			"  muster bundle extract crictl && scp crictl HOST:",
+		Example: "muster bundle extract kubectl helm k9s --to ~/.local/bin\n" +
+			"muster bundle extract crictl && scp crictl HOST:",
 		Args: cobra.MinimumNArgs(1),
 		RunE: runE(o.run),
 	}

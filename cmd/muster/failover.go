@@ -28,6 +28,7 @@ func newFailoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
 		Use: "failover", Short: "Continue the cluster at the second site, as the first one is lost", Args: cobra.NoArgs,
+		Example: "muster cluster standby failover -f second.yaml --dry-run",
 		Long: "Fetches the newest backup once more, says how old it is, and restores it on the hosts of the second site. What was written later is lost.\n\n" +
 			"While the first site answers, nothing is changed: two clusters with the same identity would both run all pods, and write to whatever these use outside. " +
 			"`muster standby switchover` stops the first site, and loses nothing.\n\n" +
@@ -48,6 +49,7 @@ func newSwitchoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
 		Use: "switchover", Short: "Stop the cluster at its first site, and continue it at the second", Args: cobra.NoArgs,
+		Example: "muster cluster standby switchover -f second.yaml",
 		Long: "Stops the API servers of the first site, creates a last backup, and has the second site fetch it. Then it stops all services and pods of the first site and " +
 			"restores the backup at the second one. No object is lost. The content of volumes is not moved.\n\n" +
 			"If it fails before the second site runs, `muster apply --start-stopped` with the first site's inventory starts the cluster there again. Interrupted, the same command continues.",

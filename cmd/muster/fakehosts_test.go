@@ -108,3 +108,32 @@ func TestRetiredVersionWithTheBundleOfAnEarlierRelease(t *testing.T) {
 	f.expect(exitOK, "Kubernetes "+retired+" becomes "+next, "apply")
 	f.expect(exitOK, "Set `kubernetes: "+retired, "rollback", "--yes", "--bundle", old)
 }
+
+func TestUpgradeWritesTheVersionOnlyWhenItBegins(t *testing.T) {
+	f, releases := startFakeHosts(t), kubernetes.Releases()
+	far, next, first := releases[0].Version, releases[1].Version, releases[2].Version
+	farBundle, nextBundle := f.describe(far, version.Version), f.describe(next, version.Version)
+	f.describe(first, version.Version)
+	f.expect(exitError, "there is no cluster on it yet", "upgrade", next, "--bundle", nextBundle)
+	f.expect(exitOK, "", "cluster", "init")
+	f.expect(exitError, "unsupported version", "upgrade", "latest")
+	f.expect(exitError, "no host was changed", "upgrade", next)
+	f.expect(exitError, next, "upgrade", far, "--bundle", farBundle)
+	f.expect(exitOK, "has Kubernetes "+first, "upgrade")
+	f.expect(exitOK, first+" becomes "+next, "upgrade", "v"+releases[1].Minor(), "--bundle", nextBundle)
+	f.expect(exitOK, "Kubernetes "+next, "inventory", "check")
+	f.expect(exitOK, "No drift", "drift", "--bundle", nextBundle)
+}
+
+func TestHabitsFromKubectl(t *testing.T) {
+	f := startFakeHosts(t)
+	f.expect(exitOK, "cp-1: changed: ", "init", "-v")
+	f.expect(exitOK, "\nhealthy: true\n", "status", "-o", "yaml")
+	f.expect(exitError, "shop", "debug", "netns", "-n", "shop", "web", "--", "true")
+	f.expect(exitOK, "cp-1\n:4", "__complete", "cluster", "remove", "w-1", "")
+	f.expect(exitOK, "cp-1\n:4", "__complete", "backup", "download", "")
+	t.Chdir(t.TempDir()) // so that only $MUSTER_INVENTORY names the cluster
+	for _, flag := range []string{"--selector", "--select", "-l"} {
+		f.expect(exitOK, "fake", "fleet", "status", flag, "site!=x")
+	}
+}

@@ -31,7 +31,7 @@ func (f *clusterFlags) addFile(cmd *cobra.Command) {
 func (f *clusterFlags) add(cmd *cobra.Command) {
 	f.addFile(cmd)
 	addBundle(cmd, &f.bundle)
-	addSudoPassword(cmd)
+	addConnection(cmd)
 }
 
 // addRun is add for a command that checks hosts, and reports its run.

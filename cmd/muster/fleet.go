@@ -7,24 +7,27 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/inventoryfile"
 )
 
 func newFleetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fleet", Short: "Check and change several clusters, in waves",
 		Long: "Commands for several clusters. PATH is an inventory file, a directory of them, or a pattern such as 'clusters/*/muster.yaml'; " +
-			"there may be several, and without any it is the current directory.\n\n" +
-			"`labels: {site: berlin}` in an inventory file labels the cluster, and `--select site=berlin` selects it.",
+			"there may be several, and without any it is the current directory, or $MUSTER_INVENTORY if that has no inventory.\n\n" +
+			"`labels: {site: berlin}` in an inventory file labels the cluster, and `--selector site=berlin` selects it.",
 	}
-	cmd.AddCommand(newFleetStatusCommand(), newFleetCheckCommand(), newFleetPlanCommand(), newFleetDriftCommand(), newFleetApplyCommand(), newFleetCertsCommand(),
-		newFleetVulnerabilitiesCommand(), newFleetExecCommand())
+	addGroup(cmd, changing, newFleetApplyCommand(), newFleetExecCommand())
+	addGroup(cmd, reading, newFleetStatusCommand(), newFleetCheckCommand(), newFleetPlanCommand(), newFleetDriftCommand(), newFleetCertsCommand(), newFleetVulnerabilitiesCommand())
 	return cmd
 }
 
@@ -46,17 +49,23 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 // addChoice adds the flags that choose clusters and connect to them.
 func (f *fleetFlags) addChoice(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "the same as `PATH`")
-	cmd.Flags().StringVarP(&f.selector, "select", "l", "", "only clusters with these `labels`, written as for kubectl: site=berlin,tier!=edge")
+	cmd.Flags().StringVarP(&f.selector, "selector", "l", "", "only clusters with these `labels`, written as for kubectl: site=berlin,tier!=edge")
 	cmd.Flags().StringSliceVar(&f.skip, "skip", nil, "leave out these `clusters`, by their names or files")
 	cmd.Flags().IntVar(&f.parallel, "parallel", 8, "`number` of clusters at a time")
-	addSudoPassword(cmd)
+	addConnection(cmd)
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "select" { // its former name
+			return "selector"
+		}
+		return pflag.NormalizedName(name)
+	})
 }
 
 // clusters reads the inventories of the fleet.
 func (f *fleetFlags) clusters(paths []string) ([]fleet.Cluster, error) {
 	selector, err := labels.Parse(f.selector)
 	if err != nil {
-		err = fmt.Errorf("--select %s: %w", f.selector, err)
+		err = fmt.Errorf("--selector %s: %w", f.selector, err)
 	}
 	if f.parallel < 1 {
 		err = errors.Join(err, errors.New("--parallel: at least one cluster at a time"))
@@ -66,9 +75,19 @@ func (f *fleetFlags) clusters(paths []string) ([]fleet.Cluster, error) {
 	}
 	list := fleet.List{Paths: slices.Concat(f.files, paths), Skip: f.skip, Selector: selector}
 	if len(list.Paths) == 0 {
-		list.Paths = []string{"."}
+		list.Paths = []string{defaultPath()}
 	}
 	return list.Clusters()
+}
+
+// defaultPath returns the current directory, or $MUSTER_INVENTORY if that has no inventory.
+func defaultPath() string {
+	if file := os.Getenv(inventoryfile.Variable); file != "" {
+		if _, err := (fleet.List{Paths: []string{"."}}).Clusters(); err != nil {
+			return file
+		}
+	}
+	return "."
 }
 
 // open returns a fleet whose progress is shown until that is closed.

@@ -32,15 +32,15 @@ type fleetApplyOptions struct {
 func newFleetApplyCommand() *cobra.Command {
 	var o fleetApplyOptions
 	cmd := &cobra.Command{
-		Use: "apply [PATH...]", Short: "Make clusters as their inventories say, in waves",
+		Use: "apply [PATH...]", Short: "Change clusters to match their inventories, in waves",
 		Long: "Makes each cluster as its inventory says, as `muster apply` does it, in waves: with --waves canary,10%,50%,100% first the clusters with the label canary, or the smallest one; " +
 			"then a tenth of all, and so on. A wave begins if all clusters of the one before are healthy, and still are after the time of --settle. " +
 			"If a cluster fails, no other one begins.\n\n" +
 			"After a failure or an interruption, the same command continues: clusters that are as their inventories say are not changed again.\n\n" +
 			"Before it begins, it prints what changes, and asks once for all. Each cluster has its own log.",
-		Example: "  muster fleet apply clusters/ --select tier=edge\n" +
-			"  muster fleet apply clusters/ --waves canary    # the others later\n" +
-			"  muster fleet apply clusters/ --skip rome --yes",
+		Example: "muster fleet apply clusters/ --selector tier=edge\n" +
+			"muster fleet apply clusters/ --waves canary    # the others later\n" +
+			"muster fleet apply clusters/ --skip rome --yes",
 		SuggestFor: []string{"upgrade", "update", "rollout"},
 		RunE:       runE(o.run),
 	}
@@ -73,15 +73,15 @@ func (o *fleetApplyOptions) run(ctx context.Context, s streams, paths []string) 
 	if err := r.announce(r.Previews, r.Left); err != nil {
 		return err
 	}
-	changing := slices.DeleteFunc(slices.Clone(r.Previews), func(a fleet.Answer[fleet.Preview]) bool { return a.Err != nil || !r.Pending(a.Cluster) })
-	if len(changing) == 0 {
+	pending := slices.DeleteFunc(slices.Clone(r.Previews), func(a fleet.Answer[fleet.Preview]) bool { return a.Err != nil || !r.Pending(a.Cluster) })
+	if len(pending) == 0 {
 		if err := fleetErrors(r.Previews, "with hosts that are not fit"); err != nil {
 			return errors.Join(err, cluster.ErrNothingChanged)
 		}
 		return r.rollout(ctx) // which checks whether all are healthy
 	}
 	if !o.yes {
-		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to go on: ", len(changing), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
+		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to go on: ", len(pending), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
 		if err := s.typed(ctx, question, "yes"); err != nil {
 			return err
 		}

@@ -22,6 +22,7 @@ func newFleetCertsCommand() *cobra.Command {
 	var o fleetCertsOptions
 	cmd := &cobra.Command{
 		Use: "certs [PATH...]", Short: "Show which certificates expire first",
+		Example: "muster fleet certs clusters/",
 		Long: "Shows for each cluster the certificate and the CA that expire first, and how many should have been renewed by now. `muster certs status` lists all of a cluster.\n\n" +
 			"The exit code is 0 if all were renewed in time.",
 		RunE: runE(o.run),

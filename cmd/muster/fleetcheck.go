@@ -26,6 +26,7 @@ func newFleetCheckCommand() *cobra.Command {
 	var o fleetCheckOptions
 	cmd := &cobra.Command{
 		Use: "check [PATH...]", Short: "Check the inventories, and that their hosts are fit",
+		Example: "muster fleet check clusters/",
 		Long: "Reports all faults of the inventories, and clusters that share a name or a machine. The hosts of all others are checked as `muster check` does it.\n\n" +
 			"The exit code is 2 if a host is not fit, and 3 if an inventory has faults.",
 		RunE: runE(o.run),

@@ -39,8 +39,8 @@ func newFleetExecCommand() *cobra.Command {
 			"Nodes are not drained, and nothing waits for a cluster to be healthy: `muster rolling` does that for a command that disturbs pods.\n\n" +
 			"Other users of a host can see its command lines. With --stdin the command reads the input of muster, which they cannot see.\n\n" +
 			"The exit code is 5 if the command has failed on a host.",
-		Example: "  muster fleet exec clusters/ --role control-plane -- df -h /var/lib/etcd\n" +
-			"  muster fleet exec clusters/ --stdin -- sh -c 'cat > /etc/token' < token",
+		Example: "muster fleet exec clusters/ --role control-plane -- df -h /var/lib/etcd\n" +
+			"muster fleet exec clusters/ --stdin -- sh -c 'cat > /etc/token' < token",
 		SuggestFor: []string{"run", "ssh"},
 		RunE:       runE(o.run),
 	}

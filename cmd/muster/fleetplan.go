@@ -29,6 +29,7 @@ func newFleetPlanCommand() *cobra.Command {
 	var o fleetPlanOptions
 	cmd := &cobra.Command{
 		Use: "plan [PATH...]", Short: "Print how much apply would change, and change nothing",
+		Example: "muster fleet plan clusters/",
 		Long: "Prints for each cluster how many steps `muster fleet apply` would change, on how many hosts it restarts services, and how many nodes it drains before. " +
 			"`muster plan` lists the steps for one cluster.",
 		RunE: runE(o.run),

@@ -26,6 +26,7 @@ func newFleetStatusCommand() *cobra.Command {
 	var o fleetStatusOptions
 	cmd := &cobra.Command{
 		Use: "status [PATH...]", Short: "Show which clusters are healthy",
+		Example: "muster fleet status clusters/ -l site=berlin",
 		Long: "Shows for each cluster what `muster status` finds out: whether it is healthy, how many of its hosts are, whether it would survive the loss of a control plane now, " +
 			"and how old its newest backup is.\n\n" +
 			"The exit code is 0 if all are healthy.",

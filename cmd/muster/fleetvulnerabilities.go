@@ -27,6 +27,7 @@ func newFleetVulnerabilitiesCommand() *cobra.Command {
 	var o fleetVulnerabilitiesOptions
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [PATH...]", Short: "Show which clusters have known vulnerabilities",
+		Example: "muster fleet vulnerabilities clusters/",
 		Long: "Shows for each cluster how many known vulnerabilities its installed programs have, and how many of them `muster apply` removes with the present bundle. " +
 			"`muster vulnerabilities` describes those of a cluster.\n\n" +
 			"The exit code is 0 if there are none, and all hosts have listed their programs.",

@@ -7,52 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/mask"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/pool"
 )
-
-// commandKey is the key of the command line in a context.
-type commandKey struct{}
-
-// noteCommand adds the command line to the command's context, for the records of runs. It leaves out what may
-// be secret: the values of flags, and all that follows "--".
-func noteCommand(cmd *cobra.Command, args []string) {
-	var rest []string
-	if dash := cmd.ArgsLenAtDash(); dash >= 0 {
-		args, rest = args[:dash], []string{"-- ..."}
-	}
-	const most = 10
-	if len(args) > most {
-		args = append(args[:most:most], "...")
-	}
-	words := append([]string{cmd.CommandPath()}, args...)
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		switch {
-		case slices.Contains([]string{"file", "bundle", "output"}, f.Name):
-		case f.Value.Type() == "bool" && f.Value.String() == "true":
-			words = append(words, "--"+f.Name)
-		default:
-			words = append(words, "--"+f.Name+"=...")
-		}
-	})
-	cmd.SetContext(context.WithValue(cmd.Context(), commandKey{}, strings.Join(append(words, rest...), " ")))
-}
-
-func commandOf(ctx context.Context) string {
-	command, _ := ctx.Value(commandKey{}).(string)
-	return mask.Text(command)
-}
 
 // historyJSON is what `muster history -o json` prints.
 type historyJSON struct {
@@ -66,8 +31,9 @@ type historyOptions struct{ clusterFlags }
 func newHistoryCommand() *cobra.Command {
 	var o historyOptions
 	cmd := &cobra.Command{
-		Use:   "history [RUN]",
-		Short: "List who changed the cluster when, or show what one run did",
+		Use:     "history [RUN]",
+		Short:   "List who changed the cluster when, or show what one run did",
+		Example: "muster history\nmuster history last",
 		Long: "Lists the runs that have changed the cluster, newest first, from the records on all hosts. With the ID of a run, or `last`, it shows " +
 			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then, or 4 if none answers.",
 		SuggestFor: []string{"audit", "log", "runs"},
@@ -141,7 +107,7 @@ func printRuns(out io.Writer, h historyJSON) error {
 	if len(h.Runs) == 0 {
 		fmt.Fprintln(&text, "No host has a record of a run.")
 	}
-	_, err := io.WriteString(out, text.String())
+	_, err := io.WriteString(out, prose.Fold(text.String(), columnsOf(out)))
 	return err
 }
 
@@ -180,6 +146,6 @@ func printRun(out io.Writer, h historyJSON) error {
 	if r.Shortened {
 		fmt.Fprintln(&text, "The record lacks tasks, as it has reached its limit of size.")
 	}
-	_, err := io.WriteString(out, text.String())
+	_, err := io.WriteString(out, prose.Fold(text.String(), columnsOf(out)))
 	return err
 }

@@ -23,11 +23,12 @@ import (
 
 func newImagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "images", Short: "Push images into the cluster's own registry, and list them",
+		Use: "images", Short: "Manage the images in the cluster's registry",
 		Long:       "The add-on registry keeps images in the cluster, for nodes that reach no other registry. A pod uses them by their own names, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
 		SuggestFor: []string{"image", "registry"},
 	}
-	cmd.AddCommand(newImagesPushCommand(), newImagesListCommand(), newImagesRemoveCommand())
+	addGroup(cmd, changing, newImagesPushCommand(), newImagesRemoveCommand())
+	addGroup(cmd, reading, newImagesListCommand())
 	return cmd
 }
 
@@ -47,6 +48,7 @@ func newImagesPushCommand() *cobra.Command {
 	var o imagesPushOptions
 	cmd := &cobra.Command{
 		Use: "push FILE|IMAGE...", Short: "Push images from files, or from other registries",
+		Example: "muster cluster images push web.tar nginx:1.29",
 		Long: "A FILE is what `docker save`, `podman save` or `docker buildx build --output type=oci` has written, a directory with an OCI layout, or - for standard input: " +
 			"`docker save shop/web:1 | muster images push -`. An IMAGE, such as nginx:1.29, is copied from its registry, with the login of `docker login`.\n\n" +
 			"The connection to the cluster is that of SSH. Layers that the registry has are left out, so that the same command continues after an interruption.",
@@ -145,8 +147,7 @@ func (p pushFlags) pushOne(ctx context.Context, s streams, to images.Registry, i
 	if pushed {
 		state = "pushed, " + prose.Bytes(all.Load())
 	}
-	_, err = fmt.Fprintf(s.out, "%s: %s\n", name, state)
-	return err
+	return s.resultf("%s: %s", name, state)
 }
 
 type imagesListOptions struct{ clusterFlags }
@@ -155,7 +156,8 @@ func newImagesListCommand() *cobra.Command {
 	var o imagesListOptions
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the images in the cluster's registry", Args: cobra.NoArgs,
-		RunE: o.runE(reads, o.run),
+		Example: "muster cluster images list",
+		RunE:    o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	addOutput(cmd, &o.output)
@@ -202,9 +204,10 @@ func newImagesRemoveCommand() *cobra.Command {
 	var o imagesRemoveOptions
 	cmd := &cobra.Command{
 		Use: "remove IMAGE...", Short: "Remove images from the cluster's registry",
-		Long: "Remove images from the cluster's registry. An hour after the last change, it deletes the layers that no other image has. Nodes keep what they have pulled.",
-		Args: cobra.MinimumNArgs(1),
-		RunE: o.runE(reads, o.run),
+		Example: "muster cluster images remove shop/web:1",
+		Long:    "Remove images from the cluster's registry. An hour after the last change, it deletes the layers that no other image has. Nodes keep what they have pulled.",
+		Args:    cobra.MinimumNArgs(1),
+		RunE:    o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	return cmd

@@ -71,7 +71,7 @@ func printInterrupted(s streams, err error) {
 			printError(s, e)
 		}
 	}
-	fmt.Fprintln(s.err, "muster: interrupted;", lastWord(err))
+	s.notef("muster: interrupted; %s", lastWord(err))
 }
 
 // interruptedError has where a command has stopped, and how to continue. It is also printed after an interruption.

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -26,10 +25,11 @@ type inventoryCheckOptions struct{ clusterFlags }
 func newInventoryCheckCommand() *cobra.Command {
 	var o inventoryCheckOptions
 	cmd := &cobra.Command{
-		Use:   "check",
-		Short: "Name every fault of the inventory file; no host is contacted",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "check",
+		Short:   "Validate the inventory file",
+		Example: "muster inventory check -f prod.yaml",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	o.addFile(cmd)
 	addOutput(cmd, &o.output)
@@ -54,11 +54,12 @@ type inventoryShowOptions struct {
 func newInventoryShowCommand() *cobra.Command {
 	var o inventoryShowOptions
 	cmd := &cobra.Command{
-		Use:   "show",
-		Short: "Print the inventory, with defaults and base file written out",
-		Long:  "Prints the inventory as muster reads it. If it has a base file, each value has a comment with the file and line that it is from.",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "show",
+		Short:   "Print the inventory, with defaults and base file written out",
+		Example: "muster inventory show --origins",
+		Long:    "Prints the inventory as muster reads it. If it has a base file, each value has a comment with the file and line that it is from.",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	o.addFile(cmd)
 	o.set = cmd.Flags()
@@ -107,7 +108,7 @@ func reportInventory(out io.Writer, output format, path string, inv inventory.In
 	if err != nil {
 		return nil
 	}
-	_, err = fmt.Fprintf(out, "%s: no faults; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)\n", path, inv.Cluster, inv.Kubernetes,
+	return streams{out: out}.resultf("%s: no faults; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)", path, inv.Cluster, inv.Kubernetes,
 		len(inv.Hosts), len(inv.WithRole(inventory.ControlPlane)), len(inv.WithRole(inventory.Etcd)), len(inv.WithRole(inventory.Worker)))
-	return err
+
 }

@@ -35,7 +35,7 @@ func newInventoryNewCommand() *cobra.Command {
 		Short: "Write a first inventory file for machines, with comments",
 		Long: "Connects to the machines over SSH, reads what they are, and writes an inventory file for them. With three machines or more, the first three get the " +
 			"control plane.\n\nHost keys are confirmed as with `muster ssh-setup`, which also installs your key where only a password works. Nothing else is changed on the machines.",
-		Example: "  muster inventory new root@10.0.0.11 root@10.0.0.12 root@10.0.0.13",
+		Example: "muster inventory new root@10.0.0.11 root@10.0.0.12 root@10.0.0.13",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    runE(o.run),
 	}
@@ -43,7 +43,7 @@ func newInventoryNewCommand() *cobra.Command {
 	cmd.Flags().StringVar(&o.cluster, "cluster", "demo", "name of the cluster")
 	cmd.Flags().StringVar(&o.key, "key", "", "private key for SSH; default: as OpenSSH decides")
 	cmd.Flags().StringVar(&o.bastion, "bastion", "", "[user@]host[:port] of a hop before the machines")
-	addSudoPassword(cmd)
+	addConnection(cmd)
 	return cmd
 }
 
@@ -100,7 +100,7 @@ func newHosts(args []string, key, bastion string) ([]inventory.Host, error) {
 
 // lookAt connects to machines and drafts their inventory.
 func lookAt(ctx context.Context, s streams, hosts []inventory.Host, cluster string) (*draft.Draft, error) {
-	options, err := sshOptions(s)
+	options, err := sshOptions(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -142,8 +142,8 @@ func newInventoryImportCommand() *cobra.Command {
 		Short: "Write a file from those of other installers, Terraform or Vagrant",
 		Long: "Reads " + importer.Formats + ". A directory stands for an inventory of kubespray, with its group_vars and host_vars. Several files are joined; - is the standard input.\n\n" +
 			"What the inventory cannot have is listed, here and in comments at the end of the file.",
-		Example: "  muster inventory import kubespray/inventory/berlin\n  kubectl get nodes -o yaml > nodes.yaml\n  muster inventory import kubeadm.yaml nodes.yaml\n" +
-			"  vagrant ssh-config | muster inventory import -",
+		Example: "muster inventory import kubespray/inventory/berlin\nkubectl get nodes -o yaml > nodes.yaml\nmuster inventory import kubeadm.yaml nodes.yaml\n" +
+			"vagrant ssh-config | muster inventory import -",
 		Args: cobra.MinimumNArgs(1),
 		RunE: runE(o.run),
 	}
@@ -200,8 +200,7 @@ func writeDraft(s streams, d *draft.Draft, file string) error {
 	if len(faults) > 0 {
 		next = "correct it, then run `muster inventory check`"
 	}
-	_, err := fmt.Fprintf(s.out, "%s is written, with %s. Next: %s.\n", file, prose.Plural(len(d.Hosts), "host"), next)
-	return err
+	return s.resultf("%s is written, with %s. Next: %s.", file, prose.Plural(len(d.Hosts), "host"), next)
 }
 
 // create writes a file that must not exist.

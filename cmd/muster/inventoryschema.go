@@ -16,7 +16,7 @@ func newInventorySchemaCommand() *cobra.Command {
 		Short: "Print the JSON schema of inventory files, for editors",
 		Long: "Prints a JSON schema, with which editors complete and check inventory files. Write it to a file, and name that in the first line of the inventory:\n\n" +
 			"# yaml-language-server: $schema=muster.schema.json",
-		Example: "  muster inventory schema > muster.schema.json",
+		Example: "muster inventory schema > muster.schema.json",
 		Args:    cobra.NoArgs,
 		RunE:    runE(runInventorySchema),
 	}

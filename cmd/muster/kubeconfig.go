@@ -22,8 +22,9 @@ type kubeconfigOptions struct {
 func newKubeconfigCommand() *cobra.Command {
 	var o kubeconfigOptions
 	cmd := &cobra.Command{
-		Use:   "kubeconfig",
-		Short: "Add the cluster to your kubeconfig, or log in other people",
+		Use:     "kubeconfig",
+		Short:   "Add the cluster to your kubeconfig, or log in other people",
+		Example: "muster kubeconfig --use\nmuster kubeconfig --user dev --group team --for 24h > dev.yaml",
 		Long: "Makes a key here, has its certificate signed on a control plane, and adds the\n" +
 			"cluster to your kubeconfig, with all rights. An entry of another cluster is never overwritten.\n\n" +
 			"With --user it prints a kubeconfig for a person, who has the rights that you give to the name " +

@@ -54,10 +54,11 @@ type labUpOptions struct {
 func newLabUpCommand(name *string) *cobra.Command {
 	o := labUpOptions{name: name}
 	cmd := &cobra.Command{
-		Use:   "up",
-		Short: "Make and start the lab's machines, or those that are missing",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "up",
+		Short:   "Make and start the lab's machines, or those that are missing",
+		Example: "muster lab up --control-planes 3 --workers 1",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.controlPlanes, "control-planes", 1, "`number` of control planes, each with etcd")
@@ -89,7 +90,7 @@ func (o *labUpOptions) run(ctx context.Context, s streams, _ []string) error {
 	}
 	spec := lab.Spec{Name: *o.name, Machines: machines, Bare: o.bare, DualStack: o.dualStack, SourceCheck: o.sourceCheck, Kubernetes: o.kubernetes}
 	l, err := lab.Up(ctx, spec, func(e lab.Event) {
-		fmt.Fprintln(s.err, e)
+		s.notef("%s", e)
 	})
 	if err != nil {
 		return err
@@ -125,10 +126,11 @@ type labDownOptions struct {
 func newLabDownCommand(name *string) *cobra.Command {
 	o := labDownOptions{name: name}
 	cmd := &cobra.Command{
-		Use:   "down",
-		Short: "Remove the lab: machines, network, disks, keys",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "down",
+		Short:   "Remove the lab: machines, network, disks, keys",
+		Example: "muster lab down",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "every lab of this user, whatever --name says")
 	return cmd
@@ -174,10 +176,11 @@ type labListOptions struct{ output format }
 func newLabListCommand() *cobra.Command {
 	var o labListOptions
 	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List labs and their machines",
-		Args:  cobra.NoArgs,
-		RunE:  runE(o.run),
+		Use:     "list",
+		Short:   "List labs and their machines",
+		Example: "muster lab list",
+		Args:    cobra.NoArgs,
+		RunE:    runE(o.run),
 	}
 	addOutput(cmd, &o.output)
 	return cmd
@@ -246,10 +249,11 @@ type labSSHOptions struct{ name *string }
 func newLabSSHCommand(name *string) *cobra.Command {
 	o := labSSHOptions{name: name}
 	return &cobra.Command{
-		Use:   "ssh MACHINE [-- COMMAND...]",
-		Short: "Log in to a machine, or run a command there",
-		Args:  cobra.MinimumNArgs(1),
-		RunE:  runE(o.run),
+		Use:     "ssh MACHINE [-- COMMAND...]",
+		Short:   "Log in to a machine, or run a command there",
+		Example: "muster lab ssh cp-1 -- uptime",
+		Args:    cobra.MinimumNArgs(1),
+		RunE:    runE(o.run),
 	}
 }
 
@@ -279,10 +283,11 @@ type labConsoleOptions struct{ name *string }
 func newLabConsoleCommand(name *string) *cobra.Command {
 	o := labConsoleOptions{name: name}
 	return &cobra.Command{
-		Use:   "console MACHINE",
-		Short: "Print what a machine's kernel and systemd wrote to its console",
-		Args:  cobra.ExactArgs(1),
-		RunE:  runE(o.run),
+		Use:     "console MACHINE",
+		Short:   "Print what a machine's kernel and systemd wrote to its console",
+		Example: "muster lab console cp-1",
+		Args:    cobra.ExactArgs(1),
+		RunE:    runE(o.run),
 	}
 }
 
@@ -331,10 +336,11 @@ type labVerbOptions struct {
 func newLabVerbCommand(name *string, v labVerb) *cobra.Command {
 	o := labVerbOptions{name: name, v: v}
 	return &cobra.Command{
-		Use:   v.use + " MACHINE...",
-		Short: v.short,
-		Args:  cobra.MinimumNArgs(1),
-		RunE:  runE(o.run),
+		Use:     v.use + " MACHINE...",
+		Short:   v.short,
+		Example: "muster lab " + v.use + " w-1",
+		Args:    cobra.MinimumNArgs(1),
+		RunE:    runE(o.run),
 	}
 }
 
@@ -358,10 +364,11 @@ func (o *labVerbOptions) run(ctx context.Context, s streams, args []string) erro
 // newLabPackagesCommand prints the argument of apt-get install.
 func newLabPackagesCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "packages",
-		Short: "Print the Debian packages that a lab is built with",
-		Args:  cobra.NoArgs,
-		RunE:  runE(runLabPackages),
+		Use:     "packages",
+		Short:   "Print the Debian packages that a lab is built with",
+		Example: "muster lab packages",
+		Args:    cobra.NoArgs,
+		RunE:    runE(runLabPackages),
 	}
 }
 

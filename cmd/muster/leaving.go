@@ -23,8 +23,9 @@ type removeOptions struct {
 func newRemoveCommand() *cobra.Command {
 	var o removeOptions
 	cmd := &cobra.Command{
-		Use:   "remove HOST...",
-		Short: "Take hosts out of the cluster once their pods have moved",
+		Use:     "remove HOST...",
+		Short:   "Drain hosts and remove them from the cluster",
+		Example: "muster cluster remove w-2\nmuster cluster remove --dead cp-3",
 		Long: "Keeps new pods off the named hosts and evicts the others, which respects disruption budgets. Then it returns the hosts to what they " +
 			"were before the install, deletes their nodes and members of etcd, and has the API servers refuse their certificates. If a pod cannot be " +
 			"evicted in time, it is named, and its host stays in the cluster. A host that etcd needs for its quorum stays, too.\n\n" +
@@ -126,8 +127,9 @@ type replaceOptions struct {
 func newReplaceCommand() *cobra.Command {
 	var o replaceOptions
 	cmd := &cobra.Command{
-		Use:   "replace HOST",
-		Short: "Have a new machine take the place of one that is dead",
+		Use:     "replace HOST",
+		Short:   "Replace a dead host",
+		Example: "muster cluster replace cp-2",
 		Long: "Makes a new machine, under the name and address of a dead one, what that was: it removes the node and the member of etcd of the old machine, " +
 			"has the API servers refuse its certificates, and installs the new one. The old machine has to be off.\n\n" +
 			"A new machine has another SSH host key. muster refuses it until the old key is out of known_hosts, and prints the command for that.",
@@ -157,12 +159,19 @@ type maintenanceOptions struct {
 func newMaintenanceCommand() *cobra.Command {
 	var o maintenanceOptions
 	cmd := &cobra.Command{
-		Use:   "maintenance HOST on|off",
-		Short: "Empty a host to turn its machine off, or return it",
+		Use:     "maintenance HOST on|off",
+		Short:   "Drain a host for maintenance, or return it to service",
+		Example: "muster cluster maintenance w-1 on",
 		Long: "on keeps new pods off the host, evicts the others, which respects disruption budgets, and moves the leadership of etcd to another host. " +
 			"off waits until the host is Ready and lets pods start there again. A node that you cordoned yourself stays cordoned.\n\n" +
 			"If the machine has failed and is off, on --dead starts its pods on other nodes, with the volumes that it had. Kubernetes does not do " +
 			"that by itself: a machine that is only cut off still writes to them.",
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return completeHosts(cmd, args, word)
+			}
+			return []string{"on", "off"}, cobra.ShellCompDirectiveNoFileComp
+		},
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 || args[1] != "on" && args[1] != "off" {
 				return errors.New("want HOST on|off")

@@ -118,8 +118,7 @@ func deliver(c *session, e kubeconfig.Entry, k cluster.Kubeconfig) error {
 	if _, err := kubeconfig.Merge(k.Path, e, k.Use); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.out, "%s now has the context %s\n", k.Path, e.Name)
-	return err
+	return c.resultf("%s now has the context %s", k.Path, e.Name)
 }
 
 // explainLogin prints what is left to do: a new person has no rights.

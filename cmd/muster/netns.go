@@ -20,8 +20,9 @@ type netnsOptions struct {
 func newNetnsCommand() *cobra.Command {
 	var o netnsOptions
 	cmd := &cobra.Command{
-		Use:   "netns [NAMESPACE/]POD -- PROGRAM [ARGUMENTS...]",
-		Short: "Run a program of the host in the network of a pod",
+		Use:     "netns [NAMESPACE/]POD -- PROGRAM [ARGUMENTS...]",
+		Short:   "Run a program of the host in the network of a pod",
+		Example: "muster debug netns web-1 -n shop -- ss -tnp",
 		Long: "Run a program of the pod's host in the network of the pod, as root: `muster netns shop/web-1 -- ss -tnp` lists its connections, also if its image has no programs. " +
 			"Only the network is the pod's: files and processes are those of the host. The program gets no input, and ends with this command.",
 		Args: cobra.MinimumNArgs(2),
@@ -48,8 +49,9 @@ type captureOptions struct {
 func newCaptureCommand() *cobra.Command {
 	var o captureOptions
 	cmd := &cobra.Command{
-		Use:   "capture [NAMESPACE/]POD",
-		Short: "Write the packets of a pod to standard output, for Wireshark",
+		Use:     "capture [NAMESPACE/]POD",
+		Short:   "Write the packets of a pod to standard output, for Wireshark",
+		Example: "muster debug capture shop/web-1 > web.pcap",
 		Long: "Write all packets that a pod sends and receives to standard output, in the format of pcap, until Ctrl-C: `muster capture shop/web-1 > web.pcap`, or " +
 			"`muster capture shop/web-1 | wireshark -k -i -` to follow them. The host needs no tcpdump. Packets contain what programs send, passwords included.",
 		Args: cobra.ExactArgs(1),

@@ -93,3 +93,20 @@ func printLines(out io.Writer, lines []string) error {
 	}
 	return nil
 }
+
+// Titles of the groups in a help page.
+const (
+	changing = "Commands that change the cluster:"
+	reading  = "Commands that only read or test:"
+	managing = "Groups with commands of both kinds:"
+	local    = "Commands for files on this computer:"
+)
+
+// addGroup adds commands to a parent, under a title.
+func addGroup(parent *cobra.Command, title string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, c := range commands {
+		c.GroupID = title
+		parent.AddCommand(c)
+	}
+}

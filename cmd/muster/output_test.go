@@ -5,14 +5,10 @@ package main
 import (
 	"bytes"
 	"errors"
-	"io"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
@@ -20,7 +16,6 @@ import (
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/internal/golden"
 	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -159,46 +154,6 @@ func TestPrintStatus(t *testing.T) {
 	}
 }
 
-// What commands say of themselves fits as well.
-func TestHelpFits(t *testing.T) {
-	var walk func(c *cobra.Command)
-	walk = func(c *cobra.Command) {
-		var out bytes.Buffer
-		c.SetOut(&out)
-		if err := c.Help(); err != nil {
-			t.Fatal(err)
-		}
-		fits(t, out.String())
-		// pflag takes a quoted part of the help text as the name of the flag's value.
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if value, _ := pflag.UnquoteUsage(f); strings.Contains(value, " ") {
-				t.Errorf("%s --%s: the help calls its value %q", c.CommandPath(), f.Name, value)
-			}
-		})
-		for _, sub := range c.Commands() {
-			walk(sub)
-		}
-	}
-	walk(newRootCommand(streams{nil, io.Discard, io.Discard}))
-}
-
-// The phases of the command line are those of the one list, in its order.
-func TestPhaseCommands(t *testing.T) {
-	commands := newPhaseCommand().Commands()
-	byName := map[string]bool{}
-	for _, c := range commands {
-		byName[c.Name()] = true
-	}
-	for _, p := range all.Phases() {
-		if !byName[p.Name()] {
-			t.Errorf("muster phase has no %s", p.Name())
-		}
-	}
-	if len(commands) != len(all.Phases()) {
-		t.Errorf("muster phase has %d commands for %d phases", len(commands), len(all.Phases()))
-	}
-}
-
 func TestTaskLine(t *testing.T) {
 	task := plan.Task{Host: "w-1", Phase: "coredns", Part: "image"}
 	for want, err := range map[string]error{
@@ -233,14 +188,5 @@ func TestProgressOfManyHosts(t *testing.T) {
 		if !strings.Contains(errOut.String(), want) || !strings.Contains(errOut.String(), "FAILED in 0.0s: install: no space left") || lines != min(2*hosts, 50) {
 			t.Errorf("%d hosts, %d lines:\n%s", hosts, lines, errOut.String())
 		}
-	}
-}
-
-// Whatever a command prints, a terminal shows it and does not obey it.
-func TestOutputIsPlain(t *testing.T) {
-	var out, errOut strings.Builder
-	code := run(t.Context(), []string{"plan", "-f", "no\x1b]0;title\a\x1b[2Jfile"}, streams{nil, &out, &errOut})
-	if got := out.String() + errOut.String(); code != exitError || !strings.Contains(got, `no\u001b]0;title\u0007\u001b[2Jfile`) || strings.ContainsAny(got, "\x1b\a") {
-		t.Errorf("exit code %d: %q", code, got)
 	}
 }

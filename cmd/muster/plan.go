@@ -26,8 +26,9 @@ type planOptions struct {
 func newPlanCommand() *cobra.Command {
 	var o planOptions
 	cmd := &cobra.Command{
-		Use:   "plan [HOST...]",
-		Short: "Print what apply would change, and change nothing",
+		Use:     "plan [HOST...]",
+		Short:   "Show what apply would change",
+		Example: "muster plan\nmuster plan -o friday.plan",
 		Long: "Prints what apply would change, with the differences of files and objects, and changes nothing. Hosts that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
 			"With -o FILE it also saves the plan: `muster apply FILE` does exactly that, or nothing.",
 		RunE: o.runE(reads, o.run),
@@ -79,8 +80,7 @@ func unfit(err error) []preflight.Finding {
 func printPlan(out io.Writer, r plan.Report) error {
 	changes := cluster.Summarize(r).Changes()
 	if changes == 0 {
-		_, err := fmt.Fprintf(out, "Everything is as the inventory says: %d steps are right, nothing would change.\n", r.Unchanged)
-		return err
+		return streams{out: out}.resultf("Everything is as the inventory says: %d steps are right, nothing would change.", r.Unchanged)
 	}
 	_, err := fmt.Fprintf(out, "%s%s would change something, %d are right.\n", describeChanges(r, true, columnsOf(out)), prose.Plural(changes, "step"), r.Unchanged)
 	return err

@@ -25,8 +25,9 @@ type portsOptions struct{ clusterFlags }
 func newPortsCommand() *cobra.Command {
 	var o portsOptions
 	cmd := &cobra.Command{
-		Use:   "ports [HOST]",
-		Short: "List the ports that firewalls have to leave open",
+		Use:     "ports [HOST]",
+		Short:   "List the ports that firewalls have to leave open",
+		Example: "muster cluster ports\nmuster cluster ports w-1 -o ufw",
 		Long: "List the ports that firewalls have to leave open, from which hosts to which, by the inventory. No host is contacted; `muster check` tries the ports.\n\n" +
 			"The formats nftables, firewalld and ufw are rules for the firewall of one HOST: lines for the chains of nft, and scripts for the other two. `muster init` adds the rules to ufw and firewalld by itself.",
 		Args: cobra.MaximumNArgs(1),

@@ -176,7 +176,3 @@ func (r *progressLog) line(text string) {
 	r.mu.Unlock() // the screen asks for the view while it writes
 	printTimed(r.out, r.begun, text)
 }
-
-func printTimed(out io.Writer, begun time.Time, text string) {
-	printFolded(out, fmt.Sprintf("%6.1fs  %s", time.Since(begun).Seconds(), text))
-}

@@ -15,8 +15,9 @@ type recoverOptions struct{ clusterFlags }
 func newRecoverCommand() *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
-		Use:   "recover HOST",
-		Short: "Go on with the data of one host after the quorum was lost for good",
+		Use:     "recover HOST",
+		Short:   "Recover from a lost quorum with the data of one host",
+		Example: "muster etcd recover cp-1 --dry-run",
 		Long: "Makes the member of etcd on HOST a cluster of its own, with all its data, when so many other members were lost for good that there is no quorum. " +
 			"Writes that only the lost members had are lost. HOST keeps a copy of the old data. `muster replace` restores the other hosts afterwards.\n\n" +
 			"While another member answers, or could be started, nothing is changed: a quorum loses no data.",

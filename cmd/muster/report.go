@@ -19,9 +19,7 @@ import (
 // printReport says what a run came to.
 func printReport(s streams, r plan.Report, sent pool.Transfers) error {
 	if r.Changed == 0 {
-		text := fmt.Sprintf("Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
-		_, err := fmt.Fprintln(s.out, prose.Fold(text, columnsOf(s.out)))
-		return err
+		return s.resultf("Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
 	}
 	t := newTable(s.err)
 	t.AppendHeader(table.Row{"PHASE", "FROM", "TO"})

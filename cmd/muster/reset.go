@@ -22,8 +22,9 @@ type resetOptions struct {
 func newResetCommand() *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
-		Use:   "reset [HOST...]",
-		Short: "Take the cluster away and return the hosts to what they were",
+		Use:     "reset [HOST...]",
+		Short:   "Delete the cluster, and clean up its hosts",
+		Example: "muster cluster reset --dry-run",
 
 		SuggestFor: []string{"delete", "destroy", "down", "uninstall"},
 		Long: "Ends everything that runs in the cluster, deletes its data, replays the journal of\n" +

@@ -24,15 +24,17 @@ type restoreOptions struct {
 func newRestoreCommand() *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
-		Short: "Make the cluster of a backup, on its old hosts or on new ones",
+		Use:     "restore BACKUP",
+		Short:   "Restore the cluster from a backup",
+		Example: "muster cluster restore demo.backup --dry-run",
 		Long: "Reads the whole backup and refuses one that is damaged before it changes anything. Then it stops the control plane on all hosts, starts etcd and an API " +
 			"server with the content of the backup, and has the other hosts join them. The former data of etcd stay on each host, under another name.\n\n" +
 			"Without an inventory file it only writes the one of the backup. For new machines, change the addresses there, then run it again: names and networks stay.\n\n" +
 			"What was written after the backup is lost. Pods of the old hosts go on running where the backup has them.",
-		SuggestFor: []string{"recover"},
-		Args:       cobra.ExactArgs(1),
-		RunE:       runE(o.run),
+		SuggestFor:        []string{"recover"},
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.FixedCompletions([]string{"backup"}, cobra.ShellCompDirectiveFilterFileExt),
+		RunE:              runE(o.run),
 	}
 	o.addRun(cmd)
 	addKubeconfig(cmd, &o.restore.Kubeconfig)

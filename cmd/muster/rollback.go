@@ -4,11 +4,49 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/kubernetes"
 )
+
+type upgradeOptions struct {
+	clusterFlags
+	version cluster.VersionOptions
+}
+
+func newUpgradeCommand() *cobra.Command {
+	var o upgradeOptions
+	cmd := &cobra.Command{
+		Use:     "upgrade [VERSION]",
+		Short:   "Upgrade Kubernetes",
+		Example: "muster upgrade 1.37\nmuster upgrade --yes",
+		Long: "Checks that the cluster can take VERSION, writes it into the inventory file, and does what `muster apply` does: a backup, then the API servers, " +
+			"then the nodes in turn. Without VERSION it is the one in the file. `muster bundle versions` lists the versions; minor versions are upgraded one at a time.\n\n" +
+			"After a failure or an interruption, the same command continues. `muster rollback` returns to the version before, " +
+			"until `muster apply --accept-upgrade` switches to the APIs of the new one.",
+		Args: cobra.MaximumNArgs(1),
+		RunE: o.runE(switches, o.run),
+	}
+	for _, r := range kubernetes.Releases() {
+		cmd.ValidArgs = append(cmd.ValidArgs, r.Version)
+	}
+	o.addRun(cmd)
+	addDrain(cmd, &o.version.Drain)
+	o.addYes(cmd)
+	return cmd
+}
+
+func (o *upgradeOptions) run(ctx context.Context, c *session, args []string) error {
+	o.version.To, o.version.Ignore = strings.Join(args, ""), o.ignore
+	if err := c.report(c.Upgrade(ctx, o.version)); err != nil {
+		return err
+	}
+	c.say("Cluster %s has Kubernetes %s. The newest version of this muster is %s.", c.Inventory.Cluster, c.Inventory.Kubernetes, kubernetes.Newest().Version)
+	return nil
+}
 
 type rollbackOptions struct {
 	clusterFlags
@@ -19,8 +57,9 @@ type rollbackOptions struct {
 func newRollbackCommand() *cobra.Command {
 	var o rollbackOptions
 	cmd := &cobra.Command{
-		Use:   "rollback",
-		Short: "Return to the version of Kubernetes before the last upgrade",
+		Use:     "rollback",
+		Short:   "Return to the previous version of Kubernetes",
+		Example: "muster rollback\nmuster rollback --to 1.36.8",
 		Long: "Returns all hosts to the version of Kubernetes before the last upgrade, in the reverse order: nodes, controllers, API servers. " +
 			"It also continues after an upgrade that has stopped in the middle.\n\n" +
 			"Workers that cannot be reached are left out and named; the exit code is 6 then.\n\n" +

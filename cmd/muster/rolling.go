@@ -42,10 +42,9 @@ func newRollingCommand() *cobra.Command {
 			"The next hosts follow when it works again and all pods are ready.\n\n" +
 			"If a host fails, no other one begins. The failed host takes no new pods, and muster prints the commands that go on, or return it to service.\n\n" +
 			"The command has no input. Its output is printed, and saved on this computer.",
-		Example: "  muster rolling --reboot=if-required -- \\\n" +
-			"    sh -c 'apt-get update && apt-get -y dist-upgrade'\n" +
-			"  muster rolling --reboot                      # without a command\n" +
-			"  muster rolling --no-drain w-1 w-2 -- df -h / # disturbs no pods",
+		Example: "muster cluster rolling --reboot\n" +
+			"muster cluster rolling --reboot=if-required -- apt-get -y dist-upgrade\n" +
+			"muster cluster rolling --no-drain w-1 w-2 -- df -h /",
 		SuggestFor: []string{"reboot", "restart", "exec"},
 		RunE:       o.runE(changes, o.run),
 	}

@@ -21,8 +21,9 @@ type rotateCAOptions struct {
 func newRotateCACommand() *cobra.Command {
 	var o rotateCAOptions
 	cmd := &cobra.Command{
-		Use:   "rotate-ca",
-		Short: "Replace the CAs, also by those of another algorithm",
+		Use:     "rotate-ca",
+		Short:   "Replace the CAs, also by those of another algorithm",
+		Example: "muster certs rotate-ca\nmuster certs rotate-ca --until drop",
 		Long: "Creates new CAs and replaces all certificates in four steps: trust (all hosts have both CAs), reissue (the new one has signed the certificates of hosts), " +
 			"switch (API servers present its certificates) and drop (the former one is trusted nowhere). The cluster has to be healthy after each. " +
 			"API servers restart one at a time, in drop and where a program has to read a new key or CA: a single one does not answer meanwhile.\n\n" +

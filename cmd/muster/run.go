@@ -13,7 +13,6 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/phases/all"
@@ -63,6 +62,8 @@ func newRootCommand(s streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "muster",
 		Short:         "Kubernetes on plain Linux machines, over SSH",
+		Long:          "Kubernetes on plain Linux machines, over SSH. The commands of `muster cluster` and `muster debug` also work without that word: `muster join w-3`.",
+		Example:       "muster inventory new root@10.0.0.11 root@10.0.0.12 && muster init\nsource <(muster completion bash)",
 		Version:       version.Version,
 		SilenceErrors: true, SilenceUsage: true,
 		PersistentPreRun:  noteCommand,
@@ -72,103 +73,45 @@ func newRootCommand(s streams) *cobra.Command {
 	root.SetOut(s.out)
 	root.SetErr(s.err)
 	root.SetVersionTemplate("muster {{.Version}}\n")
-	root.AddGroup(
-		&cobra.Group{ID: "cluster", Title: "A cluster:"},
-		&cobra.Group{ID: "fleet", Title: "Several clusters:"},
-		&cobra.Group{ID: "look", Title: "How it is and what would change:"},
-		&cobra.Group{ID: "supply", Title: "What a cluster is made from:"},
-	)
-	add := func(group string, commands ...*cobra.Command) {
-		for _, c := range commands {
-			c.GroupID = group
+	addGroup(root, changing, newInitCommand(), newApplyCommand(), newUpgradeCommand(), newRollbackCommand())
+	addGroup(root, reading, newCheckCommand(), newPlanCommand(), newStatusCommand(), newDriftCommand(), newHistoryCommand(), newDebugCommand(), newUICommand())
+	addGroup(root, managing, newClusterCommand(), newBackupCommand(), newCertsCommand(), newEtcdCommand(), newFleetCommand())
+	addGroup(root, local, newInventoryCommand(), newAddonsCommand(), newKubeconfigCommand(), newBundleCommand(), newLabCommand(), newVerifyCommand(), newVersionCommand())
+	root.SetHelpCommandGroupID(local)
+	for _, c := range slices.Concat(newClusterCommand().Commands(), newDebugCommand().Commands()) {
+		if c.Name() != "init" {
+			c.Hidden, c.GroupID = true, ""
 			root.AddCommand(c)
 		}
 	}
-	add("cluster", newInitCommand(), newAdoptCommand(), newJoinCommand(), newApplyCommand(), newUndoCommand(), newRollbackCommand(), newPhaseCommand(), newSampleCommand(), newKubeconfigCommand(), newSecretsCommand(), newAddonsCommand(), newImagesCommand(), newRemoveCommand(), newReplaceCommand(), newMaintenanceCommand(), newRollingCommand(), newRestoreCommand(), newStandbyCommand(), newResetCommand(), newSSHSetupCommand())
-	add("fleet", newFleetCommand(), newUICommand())
-	add("look", newCheckCommand(), newPortsCommand(), newPlanCommand(), newDriftCommand(), newHistoryCommand(), newStatusCommand(), newDiagnoseCommand(), newTestCommand(), newBenchCommand(), newSupportCommand(), newExplainCommand(), newNetnsCommand(), newCaptureCommand(), newEtcdCommand(), newBackupCommand(), newCertsCommand(), newVulnerabilitiesCommand())
-	add("supply", newInventoryCommand(), newBundleCommand(), newLabCommand())
-	root.AddCommand(newVersionCommand(), newVerifyCommand())
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w; `%s --help` lists the flags", err, cmd.CommandPath())
 	})
-	refuseUnknown(root)
-	explainArguments(root)
-	foldHelp(root)
+	finish(root)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", prose.Width)))
 	return root
 }
 
-// refuseUnknown makes commands that only group others refuse what they do not
-// have. Cobra would print their help and call it a success.
-func refuseUnknown(c *cobra.Command) {
-	if c.HasSubCommands() && !c.Runnable() {
-		c.Args = noSuchCommand
-		c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	}
-	for _, sub := range c.Commands() {
-		refuseUnknown(sub)
-	}
+func newClusterCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "cluster", Short: "Join, remove and reboot hosts; restore or reset the cluster", SuggestFor: []string{"host", "hosts", "node", "nodes"}}
+	addGroup(cmd, changing, newInitCommand(), newAdoptCommand(), newJoinCommand(), newRemoveCommand(), newReplaceCommand(), newMaintenanceCommand(), newRollingCommand(),
+		newUndoCommand(), newRestoreCommand(), newResetCommand(), newPhaseCommand(), newSampleCommand(), newSSHSetupCommand())
+	addGroup(cmd, reading, newPortsCommand(), newVulnerabilitiesCommand())
+	addGroup(cmd, managing, newSecretsCommand(), newImagesCommand(), newStandbyCommand())
+	return cmd
 }
 
-func noSuchCommand(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	var names []string
-	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() {
-			names = append(names, c.Name())
-		}
-	}
-	hint := ""
-	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		hint = fmt.Sprintf("did you mean %s? ", strings.Join(near, " or "))
-	}
-	return fmt.Errorf("%s has no %q; %sit has %s", cmd.CommandPath(), args[0], hint, strings.Join(names, ", "))
-}
-
-// explainArguments has commands say what they take. Cobra counts "arg(s)", and
-// calls an argument that is too many an unknown command.
-func explainArguments(c *cobra.Command) {
-	if fits := c.Args; fits != nil && !c.HasSubCommands() {
-		c.Args = func(cmd *cobra.Command, args []string) error {
-			if fits(cmd, args) == nil {
-				return nil
-			}
-			form := cmd.Parent().CommandPath() + " " + cmd.Use
-			switch {
-			case len(args) < len(strings.Fields(cmd.Use))-1:
-				return fmt.Errorf("`%s` is incomplete; write `%s`", strings.Join(append([]string{cmd.CommandPath()}, args...), " "), form)
-			case inventoryfile.IsName(args[0]) && cmd.Flags().Lookup("file") != nil:
-				return fmt.Errorf("%s takes no %q: an inventory file is named with -f %s", cmd.CommandPath(), args[0], args[0])
-			}
-			return fmt.Errorf("%s takes no %q: the command is `%s`", cmd.CommandPath(), args[len(args)-1], form)
-		}
-	}
-	for _, sub := range c.Commands() {
-		explainArguments(sub)
-	}
-}
-
-// foldHelp breaks what commands say of themselves into lines that a terminal
-// shows whole.
-func foldHelp(c *cobra.Command) {
-	paragraphs := strings.Split(c.Long, "\n\n")
-	for i, p := range paragraphs {
-		paragraphs[i] = prose.Paragraph(strings.ReplaceAll(p, "\n", " "))
-	}
-	c.Long = strings.Join(paragraphs, "\n\n")
-	for _, sub := range c.Commands() {
-		foldHelp(sub)
-	}
+func newDebugCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "debug", Short: "Find the cause of a problem with Services, pods or the network"}
+	cmd.AddCommand(newDiagnoseCommand(), newTestCommand(), newBenchCommand(), newNetnsCommand(), newCaptureCommand(), newSupportCommand(), newExplainCommand())
+	return cmd
 }
 
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		RunE: runE(runVersion),
+		Example: "muster version",
+		RunE:    runE(runVersion),
 	}
 }
 
@@ -180,16 +123,15 @@ func runVersion(_ context.Context, s streams, _ []string) error {
 // printError shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func printError(s streams, err error) {
-	say := func(text string) { fmt.Fprintln(s.err, prose.Fold(text, columnsOf(s.err))) }
 	for _, e := range errtree.Flatten(err) {
-		say(fmt.Sprint("muster: ", e))
+		s.notef("muster: %v", e)
 		var failed *plan.Error
 		if errors.As(e, &failed) {
 			for _, line := range failed.Evidence {
-				fmt.Fprintln(s.err, "    "+line)
+				s.notef("    %s", line)
 			}
 			if remedy := remedyFor(failed); remedy != "" {
-				say("  next: " + remedy)
+				s.notef("  next: %s", remedy)
 			}
 		}
 	}
@@ -201,7 +143,7 @@ func remedyFor(e *plan.Error) string {
 		return fmt.Sprintf("on %s: %s", e.Host, e.Remedy)
 	}
 	if e.Phase == all.RollingPhase {
-		return "" // the stoppedError after it has the commands
+		return "" // the error after it has the commands
 	}
 	unit := ""
 	if len(e.Evidence) > 0 {

@@ -16,8 +16,9 @@ type sampleOptions struct{ clusterFlags }
 func newSampleCommand() *cobra.Command {
 	var o sampleOptions
 	cmd := &cobra.Command{
-		Use:   "sample",
-		Short: "Run a sample Deployment, and test its Service on every node",
+		Use:     "sample",
+		Short:   "Run and test a sample application",
+		Example: "muster cluster sample",
 		Long: "Runs a sample Deployment of two pods and waits until its Service answers on every node. No registry has its image, " +
 			"which is why each node gets it from this computer: run the command again when hosts have joined.",
 		Args: cobra.NoArgs,

@@ -46,8 +46,8 @@ func savePlan(c *session, f cluster.Forecast, g cluster.Converge, path string) e
 	if err := p.Write(path); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.err, "Saved. `muster apply %s` does this, unless something has changed by then.\n", cmdline.Quote(path))
-	return err
+	c.notef("Saved. `muster apply %s` does this, unless something has changed by then.", cmdline.Quote(path))
+	return nil
 }
 
 // savedPlan returns the plan that the arguments of `muster apply` name, or nil if they are hosts.

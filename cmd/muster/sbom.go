@@ -16,8 +16,9 @@ type bundleSBOMOptions struct{ choice *bundleChoice }
 func newBundleSBOMCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleSBOMOptions{choice: choice}
 	cmd := &cobra.Command{
-		Use:   "sbom [PROGRAM...]",
-		Short: "Print a software bill of materials, for scanners",
+		Use:     "sbom [PROGRAM...]",
+		Short:   "Print a software bill of materials, for scanners",
+		Example: "muster bundle sbom > sbom.json",
 		Long: "Prints every program and image of a bundle with its licence, origin and checksum, and the Go modules that\n" +
 			"are linked into it, as CycloneDX JSON. Programs of muster itself that are named as files are added.",
 		Args: cobra.ArbitraryArgs,

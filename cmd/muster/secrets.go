@@ -17,7 +17,8 @@ import (
 
 func newSecretsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "secrets", Short: "Show and change the key that encrypts Secrets in etcd"}
-	cmd.AddCommand(newSecretsStatusCommand(), newSecretsRotateCommand())
+	addGroup(cmd, changing, newSecretsRotateCommand())
+	addGroup(cmd, reading, newSecretsStatusCommand())
 	return cmd
 }
 
@@ -27,7 +28,8 @@ func newSecretsStatusCommand() *cobra.Command {
 	var o secretsStatusOptions
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show which keys the API servers use", Args: cobra.NoArgs,
-		RunE: o.runE(reads, o.run),
+		Example: "muster cluster secrets status",
+		RunE:    o.runE(reads, o.run),
 	}
 	o.add(cmd)
 	addOutput(cmd, &o.output)
@@ -74,8 +76,9 @@ type secretsRotateOptions struct{ clusterFlags }
 func newSecretsRotateCommand() *cobra.Command {
 	var o secretsRotateOptions
 	cmd := &cobra.Command{
-		Use:   "rotate",
-		Short: "Encrypt all Secrets with a new key",
+		Use:     "rotate",
+		Short:   "Encrypt all Secrets with a new key",
+		Example: "muster cluster secrets rotate",
 		Long: "Creates a key, waits until every API server can read with it, encrypts with it, writes all Secrets again, and removes the former key. " +
 			"No service restarts. It takes about two minutes, as API servers read their keys every minute.\n\n" +
 			"After an interruption the same command continues. Every control plane has to answer.",

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -41,14 +40,14 @@ var healthTimeout time.Duration
 
 // clusterOptions returns the options of a command's clusters, without questions and events.
 func clusterOptions(ctx context.Context, s streams, bundle string, a access) (o cluster.Options, err error) {
-	o = cluster.Options{Bundle: bundle, DryRun: a == reads, Guest: a == visits || a == browses, HealthTimeout: healthTimeout, Abandon: secondInterrupt(ctx), Command: commandOf(ctx)}
+	o = cluster.Options{Bundle: bundle, DryRun: a == reads, Guest: a == visits || a == browses, HealthTimeout: healthTimeout, Abandon: secondInterrupt(ctx), Command: invocationOf(ctx).line}
 	o.Need = map[access]cluster.Need{switches: cluster.NeedNothing, browses: cluster.NeedAgent}[a]
-	o.SSH, err = sshOptions(s)
+	o.SSH, err = sshOptions(ctx, s)
 	return o, err
 }
 
 // sshOptions are what this computer contributes to connections.
-func sshOptions(s streams) (ssh.Options, error) {
+func sshOptions(ctx context.Context, s streams) (ssh.Options, error) {
 	home, err := os.UserHomeDir()
 	if err != nil {
 		return ssh.Options{}, err
@@ -59,7 +58,10 @@ func sshOptions(s streams) (ssh.Options, error) {
 	}
 	o := ssh.Options{
 		Home: home, AgentSocket: os.Getenv("SSH_AUTH_SOCK"), Sudo: sudo,
-		Logf: func(format string, args ...any) { fmt.Fprintf(s.err, format+"\n", args...) },
+		Logf: s.notef,
+	}
+	if begun := time.Now(); invocationOf(ctx).verbose {
+		o.Debug = func(line string) { printTimed(s.err, begun, line) }
 	}
 	if onTerminal() {
 		o.Ask = askSecret
@@ -86,6 +88,9 @@ func (f *clusterFlags) with(ctx context.Context, s streams, a access, run func(*
 		return err
 	}
 	defer c.Close()
+	if o.SSH.Debug != nil && c.Pool.Bundle != nil {
+		o.SSH.Debug("inventory " + c.File + ", bundle " + c.Pool.Bundle.Dir())
+	}
 	return c.explain(run(c))
 }
 

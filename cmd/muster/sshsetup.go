@@ -26,15 +26,16 @@ type sshSetupOptions struct{ clusterFlags }
 func newSSHSetupCommand() *cobra.Command {
 	var o sshSetupOptions
 	cmd := &cobra.Command{
-		Use:   "ssh-setup [HOST...]",
-		Short: "Let your SSH key in on hosts that know only a password",
+		Use:     "ssh-setup [HOST...]",
+		Short:   "Install your SSH key on hosts, with a password",
+		Example: "muster cluster ssh-setup",
 		Long: "Shows the keys of hosts that known_hosts does not have and writes them there once you have confirmed them. Asks for a password, once\n" +
 			"for all hosts that have none of your keys, and installs your public key there; makes a key if you have none. Then it tries the key.\n" +
 			"Hosts that let your key in already are left as they are.",
 		RunE: runE(o.run),
 	}
 	o.addFile(cmd)
-	addSudoPassword(cmd)
+	addConnection(cmd)
 	return cmd
 }
 
@@ -50,7 +51,7 @@ func (o *sshSetupOptions) run(ctx context.Context, s streams, names []string) er
 	if len(names) > 0 {
 		hosts = slices.DeleteFunc(slices.Clone(hosts), func(h inventory.Host) bool { return !slices.Contains(names, h.Name) })
 	}
-	options, err := sshOptions(s)
+	options, err := sshOptions(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (s sshSetup) confirm(ctx context.Context, unknown []*ssh.HostKeyUnknownErro
 	for _, u := range unknown {
 		fmt.Fprintf(s.out, "  %s  %s\n", u.Address, u.Fingerprint)
 	}
-	fmt.Fprintln(s.out, "On the machine's own console, `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` prints the right one (other types likewise).")
+	printFolded(s.out, "On the machine's own console, `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` prints the right one (other types likewise).")
 	answer, err := askLine(ctx, "Are all of them right (yes/no)? ")
 	if err != nil {
 		return err

@@ -21,13 +21,14 @@ import (
 
 func newStandbyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "standby", Short: "A second site that continues the cluster after a disaster",
+		Use: "standby", Short: "Manage a second site, and fail over to it",
 		Long: "The hosts of a second site have an inventory file of their own, which names that of the first one (`standby: {primary: muster.yaml}`). They " +
 			"fetch the backups of the cluster, and have its programs and images. Nothing runs there until `failover` or `switchover`.\n\n" +
 			"docs/operations/second-site.md has every step, and the way back.",
 		SuggestFor: []string{"dr", "replica", "site"},
 	}
-	cmd.AddCommand(newStandbySetupCommand(), newStandbyStatusCommand(), newStandbyTestCommand(), newFailoverCommand(), newSwitchoverCommand())
+	addGroup(cmd, changing, newStandbySetupCommand(), newFailoverCommand(), newSwitchoverCommand())
+	addGroup(cmd, reading, newStandbyStatusCommand(), newStandbyTestCommand())
 	return cmd
 }
 
@@ -37,6 +38,7 @@ func newStandbySetupCommand() *cobra.Command {
 	var o standbySetupOptions
 	cmd := &cobra.Command{
 		Use: "setup", Short: "Prepare the hosts of the second site", Args: cobra.NoArgs,
+		Example: "muster cluster standby setup -f second.yaml",
 		Long: "Checks the hosts as `init` does, uploads the programs and images, and has the future control planes fetch the backups of the cluster every 15 minutes. " +
 			"On the control planes of the first site it adds their SSH keys, which can read the encrypted backups and nothing else.\n\n" +
 			"Run it again when a control plane of either site is new, and after an upgrade: write the new version into the file of this site before.",
@@ -60,6 +62,7 @@ func newStandbyStatusCommand() *cobra.Command {
 	var o standbyStatusOptions
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show how old the newest backup at the second site is", Args: cobra.NoArgs,
+		Example: "muster cluster standby status -f second.yaml",
 		Long: "Shows the newest backup that each future control plane has, when one was restored there for a test, the free space, and whether the programs and " +
 			"images of this bundle are there. The exit code is 0 if the second site can continue the cluster now, and 1 if not.",
 		RunE: o.runE(reads, o.run),
@@ -182,6 +185,7 @@ func newStandbyTestCommand() *cobra.Command {
 	var o standbyTestOptions
 	cmd := &cobra.Command{
 		Use: "test", Short: "Restore the newest backup for a test at the second site", Args: cobra.NoArgs,
+		Example: "muster cluster standby test -f second.yaml",
 		Long: "Has each future control plane open its newest backup, restore the database into a temporary directory, start etcd on it without a network, and compare " +
 			"all keys and values. Your private key stays on this computer: the hosts get the key of that one backup.",
 		RunE: o.runE(reads, o.run),

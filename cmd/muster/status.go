@@ -25,8 +25,9 @@ type statusOptions struct {
 func newStatusCommand() *cobra.Command {
 	var o statusOptions
 	cmd := &cobra.Command{
-		Use:   "status [HOST...]",
-		Short: "Show how the cluster and its hosts are",
+		Use:     "status [HOST...]",
+		Short:   "Show the health of the cluster and its hosts",
+		Example: "muster status\nmuster status w-1 -o yaml",
 		Long: "Show whether the cluster is healthy and would survive the loss of a control plane now, and how\n" +
 			"etcd, the API servers and the hosts are. On each node a pod is started and taken away again,\n" +
 			"and what pods need is tried from there: pods of other nodes, the API, DNS.\n" +

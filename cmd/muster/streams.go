@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -64,4 +65,18 @@ func columnsOf(out io.Writer) int {
 func isTerminal(out io.Writer) bool {
 	f, ok := out.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// resultf prints a sentence on standard output, folded on a terminal.
+func (s streams) resultf(format string, args ...any) error {
+	_, err := fmt.Fprintln(s.out, prose.Fold(fmt.Sprintf(format, args...), columnsOf(s.out)))
+	return err
+}
+
+// notef prints a sentence on standard error, folded on a terminal.
+func (s streams) notef(format string, args ...any) { printFolded(s.err, fmt.Sprintf(format, args...)) }
+
+// printTimed prints a line of progress after the time since begun.
+func printTimed(out io.Writer, begun time.Time, text string) {
+	printFolded(out, fmt.Sprintf("%6.1fs  %s", time.Since(begun).Seconds(), text))
 }

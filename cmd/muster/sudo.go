@@ -32,7 +32,9 @@ type sudoSource struct {
 	err      error
 }
 
-func addSudoPassword(cmd *cobra.Command) {
+// addConnection adds the flags of all commands that connect to hosts.
+func addConnection(cmd *cobra.Command) {
+	cmd.Flags().BoolP("verbose", "v", false, "log each connection, program and step")
 	cmd.Flags().Var(&sudoPassword, "sudo-password-file", "`file` with the password for sudo; default: $"+sudoVariable+", or a prompt if a host needs one")
 }
 

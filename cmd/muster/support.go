@@ -28,8 +28,9 @@ type supportOptions struct {
 func newSupportCommand() *cobra.Command {
 	var o supportOptions
 	cmd := &cobra.Command{
-		Use:   "support [HOST...]",
-		Short: "Collect what others need to help, in one file without secrets",
+		Use:     "support [HOST...]",
+		Short:   "Collect logs and state in one file, without secrets",
+		Example: "muster debug support",
 		Long: "Write one file for those who help with a cluster: its state, objects and events, and the configuration, logs, routes and firewall rules of the named hosts. " +
 			"Without names these are all hosts, or in a large cluster the control planes and those that are not well, up to 20. " +
 			"The command also works if the API or hosts do not answer, and names what is missing.\n\n" +

@@ -5,11 +5,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/ui"
 )
 
@@ -22,8 +24,9 @@ func newUICommand() *cobra.Command {
 	var o uiOptions
 	cmd := &cobra.Command{
 		Use: "ui [PATH...]", Short: "Show clusters in a browser",
+		Example: "muster ui\nmuster ui clusters/ --port 8080",
 		Long: "Serves pages about clusters on the loopback address until Ctrl-C: hosts, services, certificates, etcd, backups, releases, workloads, events, logs, " +
-			"a shell in a pod, and past runs. PATH is as for `muster fleet`.\n\n" +
+			"a shell in a pod, and past runs. PATH is as for `muster fleet`; the default is $MUSTER_INVENTORY, or the current directory.\n\n" +
 			"Open the link that it prints. A link works once; the next one is printed then. docs/ui.md has more.",
 		RunE: runE(o.run),
 	}
@@ -34,6 +37,9 @@ func newUICommand() *cobra.Command {
 }
 
 func (o *uiOptions) run(ctx context.Context, s streams, paths []string) error {
+	if file := os.Getenv(inventoryfile.Variable); file != "" && len(paths)+len(o.files) == 0 {
+		paths = []string{file}
+	}
 	options, err := clusterOptions(ctx, s, o.bundle, browses)
 	if err != nil {
 		return err

@@ -19,8 +19,9 @@ type undoOptions struct{ clusterFlags }
 func newUndoCommand() *cobra.Command {
 	var o undoOptions
 	cmd := &cobra.Command{
-		Use:   "undo",
-		Short: "Restore what the last run has changed",
+		Use:     "undo",
+		Short:   "Undo the last change",
+		Example: "muster cluster undo --dry-run",
 		Long: "Restores the files, kernel parameters and objects that the last run has changed, and restarts services in turn as `muster apply` does. Runs directly " +
 			"before it that failed or were interrupted are undone with it. It prints what it will do, and asks.\n\n" +
 			"It changes nothing if one of them was changed after the run, or if the run cannot be undone, such as an upgrade or a join: it names the command for that.\n\n" +

@@ -18,8 +18,9 @@ type verifyOptions struct{ signers string }
 func newVerifyCommand() *cobra.Command {
 	var o verifyOptions
 	cmd := &cobra.Command{
-		Use:   "verify [DIRECTORY]",
-		Short: "Check the files of a downloaded release",
+		Use:     "verify [DIRECTORY]",
+		Short:   "Check the files of a downloaded release",
+		Example: "muster verify downloads/",
 		Long: "Checks the signature of SHA256SUMS in a directory, and the checksums of the other files there. The public\n" +
 			"key is part of muster: a release that was checked once checks the next one. README.md has the same check\n" +
 			"without muster.",

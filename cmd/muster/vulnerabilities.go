@@ -27,6 +27,7 @@ func newVulnerabilitiesCommand() *cobra.Command {
 	var o vulnerabilitiesOptions
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed programs",
+		Example: "muster cluster vulnerabilities",
 		Long: "List the known vulnerabilities of the programs that are installed on hosts and of the modules that these\n" +
 			"consist of, with the version that fixes each one, and what to do. They come from the Go vulnerability\n" +
 			"database. A program need not call the vulnerable function of a module.\n" +

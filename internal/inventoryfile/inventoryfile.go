@@ -16,8 +16,11 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
+// Variable is the environment variable that names the inventory file.
+const Variable = "MUSTER_INVENTORY"
+
 // Default is the inventory file of commands without --file.
-func Default() string { return cmp.Or(os.Getenv("MUSTER_INVENTORY"), "muster.yaml") }
+func Default() string { return cmp.Or(os.Getenv(Variable), "muster.yaml") }
 
 // Read reads an inventory file. Its faults keep their type.
 func Read(path string) (inventory.Inventory, error) {

@@ -16,6 +16,9 @@ const Width = 80
 // be pasted with it.
 var unbroken = regexp.MustCompile("(?:`(?:'[^'\n]*'|[^`\n])*`|\\S)+")
 
+// command matches a line that is pasted as a whole.
+var command = regexp.MustCompile(`^ +(muster|kubectl) `)
+
 // fold breaks one line between words, and writes indent after each break.
 func fold(line string, columns int, indent string) string {
 	var out strings.Builder
@@ -40,6 +43,10 @@ func Fold(text string, columns int) string {
 	}
 	var out strings.Builder
 	for line := range strings.Lines(text) {
+		if command.MatchString(line) {
+			out.WriteString(line)
+			continue
+		}
 		out.WriteString(fold(line, columns, strings.Repeat(" ", len(line)-len(strings.TrimLeft(line, " "))+2)))
 	}
 	return out.String()

@@ -26,6 +26,10 @@ func Dial(ctx context.Context, host inventory.Host, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if debug := o.Debug; debug != nil {
+		o.Debug = func(line string) { debug(host.Name + ": " + line) }
+		o.Debug("connecting")
+	}
 	return connect(ctx, hops, o)
 }
 

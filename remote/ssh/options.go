@@ -41,6 +41,8 @@ type Options struct {
 	// Logf logs events that the operator should know of, such as a host key
 	// written on first contact. It may be nil.
 	Logf func(format string, args ...any)
+	// Debug is called with a line for each connection, program and call, without secrets. It may be nil.
+	Debug func(line string)
 	// Dial opens the connection to a machine that has no bastion or ProxyCommand; nil connects over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }

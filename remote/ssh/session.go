@@ -103,6 +103,9 @@ func (c *Conn) startWatched(ctx context.Context, cmd remote.Cmd, sudo []string, 
 	if err != nil {
 		return nil, wrap(err)
 	}
+	if debug := c.options.Debug; debug != nil && len(cmd.Argv) > 0 {
+		debug("running " + cmd.Argv[0] + " at " + c.Address()) // arguments may be secret
+	}
 	ch, err := await(ctx, c.life, func() (channel, error) { return c.open(ctx, line, cmd.Terminal) }, c.abandon)
 	if err != nil {
 		return nil, wrap(err)
