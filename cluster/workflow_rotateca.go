@@ -51,6 +51,7 @@ func (o RotateOptions) Validate() error {
 
 // Rotation is the result of RotateCA.
 type Rotation struct {
+	Schema  string        `json:"schema"`  // muster/rotation/v1
 	Stages  []StageResult `json:"stages"`  // that are complete now
 	Left    []string      `json:"left"`    // stages that are left
 	LeftOut []string      `json:"leftOut"` // hosts
@@ -86,7 +87,7 @@ func (c *Cluster) RotateCA(ctx context.Context, o RotateOptions) (r Rotation, er
 		return r, unchanged(err)
 	}
 	stages, left := c.chooseStages(s, g.To, o)
-	r = Rotation{Stages: []StageResult{}, Left: left, LeftOut: []string{}}
+	r = Rotation{Schema: "muster/rotation/v1", Stages: []StageResult{}, Left: left, LeftOut: []string{}}
 	if c.Options.DryRun && len(stages) > 0 {
 		g.Step = stages[0].Steps[0]
 		r.Preview, err = c.previewRotation(ctx, s, g)

@@ -30,6 +30,7 @@ var layers = [][]string{
 	{"cluster", "operator"},
 	{"fleet"},
 	{"ui"},
+	{"internal/cli"},
 	{"cmd"},
 	{"e2e"},
 }
@@ -120,7 +121,8 @@ func TestPrograms(t *testing.T) {
 		"./shim/...": append(in(module, installer), // it runs once for each pod: keep it small
 			"google.golang.org/protobuf/proto", "github.com/containerd", "github.com/sirupsen/logrus",
 			"github.com/godbus/dbus", "github.com/cilium/ebpf", "net/http"),
-		"./proxier": append(in(module, installer), "k8s.io/client-go", "github.com/vishvananda/netlink", "github.com/google/nftables"),
+		"./cmd/containerd-shim-muster-v2": in(module, installer),
+		"./proxier":                       append(in(module, installer), "k8s.io/client-go", "github.com/vishvananda/netlink", "github.com/google/nftables"),
 	} {
 		deps := list(t, "-deps", program)
 		if len(deps) < 20 {
@@ -162,7 +164,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"go.etcd.io/etcd":                        {"etcd"},
 		"k8s.io/client-go":                       {"proxier/daemon", "e2e"},
 		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},
-		"github.com/spf13/cobra":                 {"cmd"},
+		"github.com/spf13/cobra":                 {"internal/cli", "etcd/daemon"},
 		"github.com/minio/minio-go":              {"backup/target"},
 		"github.com/pkg/sftp":                    {"backup/target"},
 		"golang.org/x/vuln":                      {"internal/vulnerability"},

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bundlecmd
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/bundle/bundletest"
+	"github.com/muster-project/muster/kubernetes"
+)
+
+var linuxAMD64, linuxARM64, macOS = platform{"linux", "amd64"}, platform{"linux", "arm64"}, platform{"darwin", "arm64"}
+
+// bundleOf returns a bundle in which the content of each program is the name of its artifact.
+func bundleOf(t *testing.T, names string) *bundle.Bundle {
+	t.Helper()
+	dir := t.TempDir()
+	var artifacts []bundle.Artifact
+	for name := range strings.FieldsSeq(names) {
+		artifacts = append(artifacts, bundle.Artifact{
+			Name: name, Version: kubernetes.Newest().Version, Kind: bundle.Binary, Group: bundle.Client,
+			Files: []bundle.File{bundletest.Put(t, dir, strings.TrimSuffix(name, "-arm64"), name, 0o755)},
+		})
+	}
+	if err := bundle.Write(dir, artifacts); err != nil {
+		t.Fatal(err)
+	}
+	b, err := bundle.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestExtractChoosesArchitecture(t *testing.T) {
+	const both = "kubernetes kubernetes-arm64 helm helm-arm64 k9s k9s-arm64 crictl crictl-arm64"
+	for _, c := range []struct {
+		has, name string
+		here      platform
+		want      string
+	}{
+		{both, "kubectl", linuxARM64, "kubernetes-arm64"},
+		{both, "helm", linuxAMD64, "helm"},
+		{both, "helm", linuxARM64, "helm-arm64"},
+		{both, "k9s", linuxARM64, "k9s-arm64"},
+		{both, "crictl", macOS, "crictl"},
+		{both, "crictl-arm64", linuxAMD64, "crictl-arm64"},
+		{"kubernetes-arm64 crictl crictl-arm64", "crictl", linuxAMD64, "crictl-arm64"},
+		{"crictl", "crictl", macOS, "crictl"},
+	} {
+		to := t.TempDir()
+		if err := extract(io.Discard, bundleOf(t, c.has), c.name, to, c.here); err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if got, err := os.ReadFile(filepath.Join(to, strings.TrimSuffix(c.name, "-arm64"))); err != nil || string(got) != c.want {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}
+
+func TestExtractSaysHowToGetAClient(t *testing.T) {
+	dir := bundleOf(t, "kubernetes k9s")
+	file := filepath.Join(t.TempDir(), "bundle.zip")
+	if err := dir.Pack(t.Context(), file); err != nil {
+		t.Fatal(err)
+	}
+	packed, err := bundle.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		bundle *bundle.Bundle
+		name   string
+		here   platform
+		want   string
+	}{
+		{dir, "helm", linuxAMD64, "`muster bundle build --only helm --out " + dir.Dir() + "`, and then this command again; or install it as https://helm.sh/"},
+		{dir, "k9s", linuxARM64, "has no k9s for arm64: "},
+		{dir, "crictl", linuxARM64, "`muster bundle build --only crictl --arch amd64 --out " + dir.Dir() + "`"},
+		{dir, "crictl-arm64", macOS, "--only crictl --arch arm64 --out clients`, and then `muster bundle extract crictl-arm64 --bundle clients`"},
+		{packed, "helm", linuxAMD64, "--only helm --out clients`, and then `muster bundle extract helm --bundle clients`"},
+		{packed, "kubectl", linuxARM64, "or install it as https://kubernetes.io/"},
+		{dir, "k9s", platform{"darwin", "amd64"}, "k9s for Linux only: install it as https://github.com/derailed/k9s"},
+		{dir, "kubectl", macOS, "kubectl for Linux only: install it as https://kubernetes.io/"},
+	} {
+		if err := extract(io.Discard, c.bundle, c.name, t.TempDir(), c.here); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s on %v: got %v, want %q", c.name, c.here, err, c.want)
+		}
+	}
+}
+
+func TestEventLine(t *testing.T) {
+	e := build.Event{Artifact: "runc", Version: "1.5.2", Elapsed: 1500 * time.Millisecond, Size: 9_300_000, BlobSize: 832}
+	for stage, want := range map[build.Stage]string{
+		build.Making:   "runc 1.5.2: building (1.5s)",
+		build.Made:     "runc 1.5.2: built in 1.5s, 832 B stored, 9.3 MB unpacked",
+		build.Cached:   "runc 1.5.2: from the cache, 832 B stored, 9.3 MB unpacked",
+		build.Waiting:  "runc 1.5.2: waiting, another process builds it",
+		build.Repaired: "runc 1.5.2: repaired, because",
+	} {
+		e.Stage, e.Reason = stage, ""
+		if stage == build.Repaired {
+			e.Reason = "because"
+		}
+		if got := eventLine(e); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := eventLine(build.Event{Stage: build.Waiting, Reason: "another process"}); got != "bundle: waiting, another process" {
+		t.Errorf("got %q", got)
+	}
+}
