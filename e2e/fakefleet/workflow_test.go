@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/kubernetes"
+)
+
+// A program has the guards of the commands without asking for them.
+func TestWorkflowsOfAProgram(t *testing.T) {
+	f, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for _, variable := range f.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	c, err := cluster.Open(f.InventoryPath(), cluster.Options{Events: func(cluster.Event) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, w2 := t.Context(), cluster.Remove{Hosts: []string{"w-2"}}
+	if _, err := c.Init(ctx); err != nil {
+		t.Fatal(err)
+	}
+	_, removal := c.Remove(ctx, w2)
+	_, _, reset := c.Reset(ctx, cluster.ResetOptions{})
+	if !errors.Is(removal, cluster.ErrNotConfirmed) || !errors.Is(reset, cluster.ErrNotConfirmed) {
+		t.Fatalf("without Confirm: %v, and %v", removal, reset)
+	}
+	if _, err := c.Upgrade(ctx, cluster.VersionOptions{To: kubernetes.Releases()[2].Version}); !errors.Is(err, cluster.ErrNothingChanged) {
+		t.Fatalf("upgrade without a bundle: %v", err)
+	}
+	if r, err := c.Apply(ctx, cluster.ApplyOptions{}); err != nil || !r.Done || r.Report.Changed > 0 {
+		t.Fatalf("after the refusals, %d steps have changed: %v", r.Report.Changed, err)
+	}
+	c.Options.Confirm = cluster.Yes
+	if r, err := c.Remove(ctx, w2); err != nil || len(r.Question.Losses) == 0 {
+		t.Fatalf("remove: %v, after the question %q", err, r.Question)
+	}
+	if r, err := c.Join(ctx, w2.Hosts); err != nil || r.Report.Changed == 0 {
+		t.Fatalf("join after the removal: %v", err)
+	}
+	if r, saved, err := c.Reset(ctx, cluster.ResetOptions{}); err != nil || !r.Done || len(saved) == 0 {
+		t.Fatalf("reset: %v, with %d backups", err, len(saved))
+	}
+}
