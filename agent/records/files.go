@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package records keeps the records of runs on a host: one file for each run, to which lines of JSON are
-// appended while the run works, and for the last run what is needed to undo it.
 package records
 
 import (

@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package renewal renews the certificates of a cluster's hosts without an operator.
-//
-// A Renewer runs on every host, several times a day. Control planes sign with their own
-// copies of the CA keys. Other hosts send a CSR to the Signer of a control plane, and
-// prove by mutual TLS that they have the certificate that it replaces.
 package renewal
 
 import (

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package all has the list of phases: the first file to read. The order is
-// that of `muster phase` and of the reports; what really waits for what is in
-// the tasks.
 package all
 
 import (

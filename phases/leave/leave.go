@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package leave plans how hosts stop being part of a cluster: what the other phases
-// have done to a host is undone, and the cluster forgets its node.
 package leave
 
 import (

@@ -1,18 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package step has all changes that muster makes on a host, as types.
-//
-// A step is plain data: it can be compared with reflect.DeepEqual, printed as one line,
-// and encoded as JSON. Done reports whether the host is in the wanted state, and Do
-// changes it to that state; Do is idempotent. Touches returns what Do may overwrite:
-// the agent records its state in the journal before Do runs, so that a reset can
-// restore it.
-//
-// A step may also be a Condition, which waits and whose failure package diagnose
-// explains, a Restarter, a Fetcher or an Explainer.
-//
-// A kind of step is in one place: its type, below that a call of declare with its stored name, its undo
-// and its traits, and its methods. The tests require a sample of each kind.
 package step
 
 import (

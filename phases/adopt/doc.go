@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package adopt plans how muster's services replace those of a running kubeadm cluster, and finds what is
+// in the way (docs/decisions/016-adoption-of-kubeadm-clusters.md). The tasks are those of an install, in
+// another order and with steps that end kubeadm's programs.
+//
+// On hosts it owns /etc/muster/adopting, /etc/kubernetes/kubeadm, /var/lib/etcd/kubeadm-snapshot.db and
+// the drop-ins that hide those of packages.
+//
+// # Order
+//
+// `muster adopt` runs the tasks of an install in another order (phases/adopt), with steps that end kubeadm's programs,
+// and then an ordinary apply. /etc/muster/adopting makes all other goals refuse meanwhile. The journal marks kubeadm's
+// data as inherited, so that a reset deletes them instead of restoring a part
+// (docs/decisions/016-adoption-of-kubeadm-clusters.md).
+package adopt
