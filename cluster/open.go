@@ -109,7 +109,7 @@ func (c *Cluster) closePool() error {
 }
 
 func (c *Cluster) finder() bundles.Finder {
-	return bundles.Finder{Path: c.Options.Bundle, Kubernetes: c.Inventory.Kubernetes, Keys: c.Inventory.BundleKeys, File: c.File}
+	return bundles.Finder{Path: c.Options.Bundle, Kubernetes: c.Inventory.Kubernetes, Keys: c.Inventory.BundleKeys}
 }
 
 // openBundle uses the bundle of the inventory. A cluster with a retired version can be read without one.

@@ -277,7 +277,7 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 	}
 	what := changeTo(c.Inventory)
 	if len(g.Hosts) > 0 || g.Phase != "" {
-		return &RefusedError{what, "begins with the API servers: run `muster apply` without the name of a host"}
+		return &RefusedError{what, "begins with the API servers: run `muster apply` without the name of a host or, after a rollback, set the former version in the inventory"}
 	}
 	if s.silent() {
 		return nil // a repair cannot wait for a control plane that is lost
@@ -312,7 +312,7 @@ func (s State) newer(inv inventory.Inventory) error {
 	for _, host := range hosts {
 		if v := servers[host]; v.pending() && minorOf(v.Version) != want {
 			return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s with the APIs of %s, so that the last upgrade can be undone: "+
-				"set `kubernetes: %[1]s` and accept that first, by `muster apply --accept-upgrade`", v.Version, v.Emulated)}
+				"accept that first, by `muster apply --accept-upgrade` with `kubernetes: %[1]s` in the inventory", v.Version, v.Emulated)}
 		}
 	}
 	return nil

@@ -128,7 +128,7 @@ func TestUpgrade(t *testing.T) {
 		"without backups": {
 			want: "1.36.8", state: withoutBackups(upgradable("1.36.3", "1.36")), refused: "no control plane creates backups yet: set `kubernetes: 1.36.3`",
 		},
-		"two minors": {want: "1.37.3", state: upgradable("1.35.4", "1.35"), refused: "set `kubernetes: 1.36.8` first"},
+		"two minors": {want: "1.37.3", state: upgradable("1.35.4", "1.35"), refused: "run `muster upgrade 1.36.8`"},
 		"the next minor before the last is accepted": {
 			want: "1.37.3", state: upgradable("1.36.8", "1.35"), refused: "muster apply --accept-upgrade",
 		},

@@ -100,8 +100,12 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	if err != nil {
 		return r, unchanged(err)
 	}
-	if err := c.reviewChange(ctx, r, g); err != nil || c.Options.DryRun {
+	if err := c.reviewChange(ctx, r, g); err != nil {
 		return r, err
+	}
+	if c.Options.DryRun {
+		r.Question = &Question{Text: "All checks have passed.", Losses: r.Plan.Losses}
+		return r, nil
 	}
 	var etcd Result
 	if c.UpgradesEtcd(r.Before, g.Converge) {

@@ -43,7 +43,7 @@ func (o VersionOptions) version() string {
 }
 
 // Upgrade is Apply for a running cluster from Open with another version of Kubernetes, by default that of the inventory. Once all
-// checks have passed, it writes the version into the inventory file.
+// checks have passed, it asks, and writes the version into the inventory file.
 func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error) {
 	from, to := c.Inventory.Kubernetes, cmp.Or(o.version(), c.Inventory.Kubernetes)
 	if to != from && !kubernetes.Supported(to) {
@@ -58,7 +58,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 			return Result{}, unchanged(fmt.Errorf("%s: %w", c.File, err))
 		}
 		g.begin = func() error {
-			if err := c.ask(ctx, Question{Text: fmt.Sprintf("This changes cluster %s and %s to Kubernetes %s.", c.Inventory.Cluster, c.File, to), Optional: true}); err != nil {
+			if err := c.ask(ctx, Question{Text: fmt.Sprintf("This changes cluster %s and %s to Kubernetes %s.", c.Inventory.Cluster, c.File, to)}); err != nil {
 				return err
 			}
 			if err := inventoryfile.Replace(c.File, text); err != nil {

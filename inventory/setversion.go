@@ -51,5 +51,6 @@ func versionEdits(text []byte, old, version string) (edits [][]byte) {
 		before, rest := split(pair[0])
 		edits = append(edits, slices.Concat(before, []byte("kubernetes: "+version+end), rest))
 	}
+	slices.Reverse(edits) // not before apiVersion
 	return edits
 }

@@ -19,7 +19,7 @@ func TestSetKubernetes(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "base.yaml"), []byte("kubernetes: "+from+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	edits := map[string]string{"# a\nfrom: base.yaml\n" + rest: "# a\nkubernetes: " + to + "\nfrom: base.yaml\n" + rest}
+	edits := map[string]string{"# a\nfrom: base.yaml\n" + rest: "# a\nfrom: base.yaml\n" + strings.Replace(rest, "hosts:", "kubernetes: "+to+"\nhosts:", 1)}
 	for _, text := range []string{
 		"# since " + from + "\nkubernetes:   '@' # was " + from + "\n" + rest,
 		"\ufeffkubernetes: @\r\n" + strings.ReplaceAll(rest, "\n", "\r\n"),

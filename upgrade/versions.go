@@ -191,7 +191,7 @@ func (e *StepError) Error() string {
 	if e.Next == "" {
 		return fmt.Sprintf("%s: install a release of 1.%d first, with an earlier version of muster, which has one", text, e.minor)
 	}
-	return fmt.Sprintf("%s: set `kubernetes: %s` first, run `muster apply`, and then set %s", text, e.Next, e.Want)
+	return fmt.Sprintf("%s: run `muster upgrade %s` and `muster apply --accept-upgrade` first, and then `muster upgrade %s`", text, e.Next, e.Want)
 }
 
 func versions(n int) string {

@@ -72,8 +72,7 @@ func (s servers) upgrade(t *testing.T) {
 	from := strings.TrimPrefix(s.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.kubeletVersion}"), "v")
 	to := s.bundleOfNextPatch(t, from)
 	before := s.containers(t)
-	s.edit(t, "kubernetes: "+from, "kubernetes: "+to)
-	t.Log(s.muster(t, "apply"))
+	t.Log(s.muster(t, "upgrade", to, "--yes"))
 	for _, v := range strings.Fields(s.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}")) {
 		if v != "v"+to {
 			t.Errorf("a kubelet has %s, want %s", v, to)

@@ -22,7 +22,6 @@ type Finder struct {
 	Path       string // that the user has named; see Open
 	Kubernetes string
 	Keys       []string // of which one must have signed each bundle, if there are any
-	File       string   // of the inventory, for errors
 }
 
 func (f Finder) signed(b *bundle.Bundle, err error) (*bundle.Bundle, error) {
@@ -47,7 +46,7 @@ func (f Finder) Exact(original string) (*bundle.Bundle, error) {
 	}
 	switch has := b.Kubernetes(); {
 	case has != f.Kubernetes && has != original:
-		return nil, &otherVersionError{f.File, f.Kubernetes, b}
+		return nil, &otherVersionError{f.Kubernetes, b}
 	case f.Kubernetes == original:
 		return b, nil
 	case has == original:
@@ -67,15 +66,15 @@ func (f Finder) Exact(original string) (*bundle.Bundle, error) {
 	return rest.WithKubernetes(b), nil
 }
 
-// otherVersionError is a bundle that lacks the version of Kubernetes in an inventory file.
+// otherVersionError is a bundle that lacks the version of Kubernetes.
 type otherVersionError struct {
-	file, version string
-	bundle        *bundle.Bundle
+	version string
+	bundle  *bundle.Bundle
 }
 
 func (e *otherVersionError) Error() string {
-	return fmt.Sprintf("%s asks for Kubernetes %s, the bundle %s holds %s: change one, or name another bundle with --bundle",
-		e.file, e.version, e.bundle.Dir(), cmp.Or(e.bundle.Kubernetes(), "none"))
+	return fmt.Sprintf("Kubernetes %s is needed, and the bundle %s holds %s: change the version, or name another bundle with --bundle",
+		e.version, e.bundle.Dir(), cmp.Or(e.bundle.Kubernetes(), "none"))
 }
 
 // Any opens a bundle for a command that only reads from hosts, which needs nothing but

@@ -51,7 +51,7 @@ func TestBundlesOfARollback(t *testing.T) {
 		{named: "1.35.4", stored: []string{"1.36.8", "1.37.3"}, err: "holds 1.35.4", asks: "1.37.3"},
 	} {
 		for _, variable := range []bool{false, true} {
-			f := Finder{File: "muster.yaml", Kubernetes: "1.36.8", Path: named[c.named]}
+			f := Finder{Kubernetes: "1.36.8", Path: named[c.named]}
 			t.Setenv("MUSTER_BUNDLE", "")
 			if variable {
 				f.Path = ""

@@ -121,15 +121,19 @@ func TestUpgradeWritesTheVersionOnlyWhenItBegins(t *testing.T) {
 	f.expect(exit.Error, "unsupported version", "upgrade", "latest")
 	f.expect(exit.Error, "no host was changed", "upgrade", next)
 	f.expect(exit.Error, next, "upgrade", far, "--bundle", farBundle)
+	f.expect(exit.Error, "not confirmed", "upgrade", next, "--bundle", nextBundle)
+	f.expect(exit.OK, "Dry run", "upgrade", next, "--bundle", nextBundle, "--dry-run")
 	f.expect(exit.OK, "has Kubernetes "+first, "upgrade")
-	f.expect(exit.OK, first+" becomes "+next, "upgrade", "v"+releases[1].Minor(), "--bundle", nextBundle)
+	f.expect(exit.OK, first+" becomes "+next, "upgrade", "v"+releases[1].Minor(), "--yes", "--bundle", nextBundle)
 	f.expect(exit.OK, "Kubernetes "+next, "inventory", "check")
 	f.expect(exit.OK, "No drift", "drift", "--bundle", nextBundle)
 }
 
 func TestHabitsFromKubectl(t *testing.T) {
 	f := startFakeHosts(t)
-	f.expect(exit.OK, "cp-1: changed: ", "init", "-v")
+	f.expect(exit.OK, "cp-1: changed: ", "-v", "init")
+	f.expect(exit.OK, "muster "+version.Version, "-v")
+	f.expect(exit.Error, "omit --namespace", "netns", "-n", "shop", "other/web", "--", "true")
 	f.expect(exit.OK, "\nhealthy: true\n", "status", "-o", "yaml")
 	f.expect(exit.Error, "shop", "debug", "netns", "-n", "shop", "web", "--", "true")
 	f.expect(exit.OK, "cp-1\n:4", "__complete", "cluster", "remove", "w-1", "")

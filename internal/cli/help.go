@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/internal/cli/session"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/nearest"
 	"github.com/muster-project/muster/internal/prose"
 )
 
@@ -45,24 +47,23 @@ func finish(c *cobra.Command) {
 
 var takesHosts = regexp.MustCompile(` \[?(HOST|FROM TO)`)
 
-// suggestions returns the commands that a word may mean: those of cmd, or else those one level below.
+// suggestions returns the commands that a word may mean: similar ones of cmd, and those of that name elsewhere.
 func suggestions(cmd *cobra.Command, word string) []string {
-	var exact, near []string
-	for _, group := range cmd.Commands() {
-		if group.SuggestionsMinimumDistance = 2; group.Hidden {
-			continue
-		}
-		for _, name := range group.SuggestionsFor(word) {
-			if near = append(near, group.Name()+" "+name); name == word {
-				exact = append(exact, group.Name()+" "+name)
+	cmd.SuggestionsMinimumDistance = 2
+	all := cmd.SuggestionsFor(word)
+	for level := cmd.Root().Commands(); len(all) == 0 && len(level) > 0; {
+		var below []*cobra.Command
+		for _, c := range level {
+			if c.Hidden {
+				continue
+			}
+			if below = append(below, c.Commands()...); c.Name() == word || slices.Contains(c.SuggestFor, word) || len(word) > 3 && nearest.One(word, []string{c.Name()}) != "" {
+				all = append(all, "`"+c.CommandPath()+"`")
 			}
 		}
+		level = below
 	}
-	cmd.SuggestionsMinimumDistance = 2
-	if own := append(cmd.SuggestionsFor(word), exact...); len(own) > 0 {
-		return own
-	}
-	return near
+	return all
 }
 
 func noSuchCommand(cmd *cobra.Command, args []string) error {

@@ -56,6 +56,9 @@ func run(ctx context.Context, args []string, s console.Streams) int {
 	defer errOut.Flush() //nolint:errcheck // the same
 	s.Out, s.Err = out, errOut
 	root := newRootCommand(s)
+	if len(args) > 1 && (args[0] == "-v" || args[0] == "--verbose") { // alone, -v is the version
+		args = append([]string{"--verbose=true"}, args[1:]...)
+	}
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	switch {

@@ -28,6 +28,7 @@ func NewMaintenanceCommand() *cobra.Command {
 			"off waits until the host is Ready and lets pods start there again. A node that you cordoned yourself stays cordoned.\n\n" +
 			"If the machine has failed and is off, on --dead starts its pods on other nodes, with the volumes that it had. Kubernetes does not do " +
 			"that by itself: a machine that is only cut off still writes to them.",
+		SuggestFor: []string{"drain", "cordon", "uncordon"},
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
 				return session.CompleteHosts(cmd, args, word)

@@ -24,8 +24,8 @@ func NewUpgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "upgrade [VERSION]",
 		Short:   "Upgrade Kubernetes",
-		Example: "muster upgrade 1.37\nmuster upgrade --yes",
-		Long: "Checks that the cluster can take VERSION, writes it into the inventory file, and does what `muster apply` does: a backup, then the API servers, " +
+		Example: "muster upgrade 1.37 --dry-run\nmuster upgrade 1.37.3 --yes",
+		Long: "Checks that the cluster can take VERSION, asks, writes it into the inventory file, and does what `muster apply` does: a backup, then the API servers, " +
 			"then the nodes in turn. Without VERSION it is the one in the file. `muster bundle versions` lists the versions; minor versions are upgraded one at a time.\n\n" +
 			"After a failure or an interruption, the same command continues. `muster rollback` returns to the version before, " +
 			"until `muster apply --accept-upgrade` switches to the APIs of the new one.",
@@ -38,15 +38,21 @@ func NewUpgradeCommand() *cobra.Command {
 	o.AddRun(cmd)
 	session.AddDrain(cmd, &o.version.Drain)
 	o.AddYes(cmd)
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "run the checks, and change nothing")
 	return cmd
 }
 
 func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []string) error {
 	o.version.To, o.version.Ignore = strings.Join(args, ""), o.Ignore
-	if err := c.Report(c.Upgrade(ctx, o.version)); err != nil {
+	r, err := c.Upgrade(ctx, o.version)
+	switch err := c.Report(r, err); {
+	case err != nil || o.DryRun:
 		return err
+	case r.Before.Upgrades(c.Inventory):
+		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that. Once all works, accept a new minor version: `muster apply --accept-upgrade`.", c.Inventory.Cluster, c.Inventory.Kubernetes)
+	default:
+		c.Say("Cluster %s has Kubernetes %s already. `muster bundle versions` lists the versions.", c.Inventory.Cluster, c.Inventory.Kubernetes)
 	}
-	c.Say("Cluster %s has Kubernetes %s. The newest version of this muster is %s.", c.Inventory.Cluster, c.Inventory.Kubernetes, kubernetes.Newest().Version)
 	return nil
 }
 
@@ -64,7 +70,7 @@ func NewRollbackCommand() *cobra.Command {
 		Short:   "Return to the previous version of Kubernetes",
 		Example: "muster rollback\nmuster rollback --to 1.36.8",
 		Long: "Returns all hosts to the version of Kubernetes before the last upgrade, in the reverse order: nodes, controllers, API servers. " +
-			"It also continues after an upgrade that has stopped in the middle.\n\n" +
+			"It also continues after an upgrade that has stopped in the middle. The inventory file is not changed: set the version there afterwards.\n\n" +
 			"Workers that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
 			"A minor version can be undone until `muster apply --accept-upgrade`; after that it names the last backup from before, and the commands that restore it.\n\n" +
 			"etcd keeps its minor version. With --etcd, its members return to that of a former bundle, with their data, and Kubernetes stays as it is.",

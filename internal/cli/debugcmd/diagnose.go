@@ -5,6 +5,7 @@ package debugcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -67,7 +68,7 @@ func (o *diagnoseServiceOptions) run(ctx context.Context, c *session.Session, ar
 	}
 	to := cluster.WayTo{Namespace: in, Name: name, Hosts: args[1:]}
 	if o.from != "" {
-		in, name, err := objectName("pod", o.namespace, o.from)
+		in, name, err := objectName("pod", "", o.from)
 		if err != nil {
 			return err
 		}
@@ -185,6 +186,9 @@ func newDiagnoseStuckCommand() *cobra.Command {
 }
 
 func (o *diagnoseStuckOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	if len(args) > 0 && o.namespace != "" {
+		return errors.New("the namespace is named twice: omit --namespace")
+	}
 	r, err := c.Stuck(ctx, append(args, o.namespace)[0])
 	if err != nil {
 		return err

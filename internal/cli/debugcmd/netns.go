@@ -84,7 +84,7 @@ func (o *captureOptions) run(ctx context.Context, c *session.Session, args []str
 }
 
 func addNamespace(cmd *cobra.Command, namespace *string) {
-	cmd.Flags().StringVarP(namespace, "namespace", "n", "", "namespace, unless an argument has one")
+	cmd.Flags().StringVarP(namespace, "namespace", "n", "", "namespace, as for kubectl")
 }
 
 // objectName splits [NAMESPACE/]NAME. flag is the value of --namespace.
@@ -92,6 +92,9 @@ func objectName(kind, flag, text string) (namespace, name string, err error) {
 	namespace, name, given := strings.Cut(text, "/")
 	if !given {
 		namespace, name = cmp.Or(flag, "default"), text
+	}
+	if flag != "" && namespace != flag {
+		return "", "", fmt.Errorf("%s is not in namespace %s: omit --namespace", text, flag)
 	}
 	if namespace == "" || name == "" || strings.Contains(name, "/") {
 		return "", "", fmt.Errorf("%q is not the name of a %s: write NAMESPACE/NAME, or NAME for one in namespace default", text, kind)

@@ -108,7 +108,9 @@ func NewRunJSON(r plan.Report, sent pool.Transfers, have cluster.State) RunJSON 
 }
 
 // Seconds is exact to the millisecond: more would only look exact.
-func Seconds(d time.Duration) float64 { return d.Round(time.Millisecond).Seconds() }
+func Seconds(d time.Duration) float64 {
+	return float64(d.Round(time.Millisecond).Milliseconds()) / 1000
+}
 
 // DescribeRun returns two lines about a run.
 func DescribeRun(r history.Run) string {

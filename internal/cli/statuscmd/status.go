@@ -36,7 +36,8 @@ func NewStatusCommand() *cobra.Command {
 			"and what pods need is tried from there: pods of other nodes, the API, DNS.\n" +
 			"Through the API it tests a write, the admission of a pod, a controller and the scheduler.\n" +
 			"The exit code is 0 if all is well and 1 if not; docs/troubleshooting.md explains what is found.",
-		RunE: o.RunE(session.Visits, o.run),
+		SuggestFor: []string{"get", "health"},
+		RunE:       o.RunE(session.Visits, o.run),
 	}
 	o.Add(cmd)
 	session.AddKeys(cmd, &o.keyFiles)

@@ -18,7 +18,7 @@ func main() {
 }
 
 func run(ctx context.Context, file, version string) error {
-	c, err := cluster.Open(file, cluster.Options{})
+	c, err := cluster.Open(file, cluster.Options{Confirm: cluster.Yes})
 	if err != nil {
 		return err
 	}
