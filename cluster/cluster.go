@@ -40,7 +40,8 @@ type Cluster struct {
 	// Options are those of Open. Workflows use them.
 	Options Options
 
-	opened time.Time
+	opened  time.Time
+	started bool // a workflow
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
 	retired           error
 	unlock, stopWatch func() // may be nil

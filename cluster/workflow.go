@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -40,6 +41,15 @@ func ValidateChecks(checks []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// start begins a workflow. A cluster from Open gets new connections if it has had one before: a pool remembers
+// hosts that have failed, and those that were reset since.
+func (c *Cluster) start(leaveOut func(inventory.Host, error) bool) {
+	if c.started && !c.opened.IsZero() {
+		c.use(c.Pool.Bundle, "")
+	}
+	c.LeaveOut, c.started = leaveOut, true
 }
 
 // unchanged adds to an error that the workflow has not begun.

@@ -19,7 +19,7 @@ func (c *Cluster) Adopt(ctx context.Context, g Adopt, preview func(plan.Report))
 	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g)); err != nil {
 		return r, unchanged(err)
 	}
-	c.LeaveOut = nil
+	c.start(nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, g)

@@ -17,7 +17,7 @@ import (
 // Init installs the cluster, tests a pod on every node, and creates the first backup. Errors of the checks in
 // ignore are warnings.
 func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
-	c.LeaveOut = nil
+	c.start(nil)
 	r, err := c.install(ctx, Converge{Ignore: ignore})
 	if err != nil || !r.Done {
 		return r, err
@@ -35,7 +35,7 @@ func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
 
 // Join adds hosts of the inventory to the running cluster, and tests a pod on each.
 func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (Result, error) {
-	c.LeaveOut = AbsentOthers(hosts...)
+	c.start(AbsentOthers(hosts...))
 	return c.install(ctx, Converge{Hosts: hosts, Ignore: ignore})
 }
 
@@ -68,7 +68,7 @@ type ApplyOptions struct {
 
 // Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
 func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
-	if c.LeaveOut = Absent; o.All {
+	if c.start(Absent); o.All {
 		c.LeaveOut = nil
 	}
 	if o.Saved != nil {
@@ -188,13 +188,13 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 
 // RotateKeys encrypts all Secrets with a new key.
 func (c *Cluster) RotateKeys(ctx context.Context) (Result, error) {
-	c.LeaveOut = nil
+	c.start(nil)
 	return c.applyGoal(ctx, RotateKeys{}, c.ControlPlanes()...)
 }
 
 // RunSample runs a Deployment, and waits until its Service answers on every node.
 func (c *Cluster) RunSample(ctx context.Context) (Result, error) {
-	c.LeaveOut = Absent
+	c.start(Absent)
 	s, err := c.observeFor(ctx, Sample{})
 	if err != nil {
 		return Result{}, err

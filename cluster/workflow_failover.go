@@ -49,7 +49,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 		c.Inventory.Backup.Copies = nil
 		c.note(fmt.Sprintf("with --force, backups are not copied to backup.copies; if this is no drill, `muster apply -f %s` starts that afterwards", c.File))
 	}
-	c.LeaveOut = Absent
+	c.start(Absent)
 	s, err := c.observe(ctx)
 	if err != nil {
 		return r, unchanged(err)

@@ -20,7 +20,8 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 	if err := cmp.Or(c.retired, ValidateChecks(ignore), c.Validate(Converge{Hosts: hosts})); err != nil {
 		return State{}, nil, err
 	}
-	hosts, c.LeaveOut = c.orAll(hosts), func(inventory.Host, error) bool { return true }
+	hosts = c.orAll(hosts)
+	c.start(func(inventory.Host, error) bool { return true })
 	s, err := c.observe(ctx, hosts...)
 	if err == nil {
 		s, err = c.tryPorts(ctx, s, hosts...)
@@ -35,7 +36,7 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 // PutAside puts aside what other clusters have left on the named hosts, or all, unless it is in use.
 func (c *Cluster) PutAside(ctx context.Context, hosts ...string) (Result, error) {
 	g := PutAside{c.orAll(hosts)}
-	if c.LeaveOut = nil; c.retired != nil {
+	if c.start(nil); c.retired != nil {
 		return Result{}, c.retired
 	}
 	s, err := c.observeFor(ctx, g, g.Hosts...)
@@ -58,7 +59,7 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 		return f, err
 	}
 	defer func(key string) { c.BackupKey = key }(c.BackupKey) // a key that is not saved must not encrypt backups
-	c.LeaveOut = Absent
+	c.start(Absent)
 	s, err := c.observeFor(ctx, g, g.Hosts...)
 	if err == nil && s.New(c.Names()) { // as Apply does, whose plan depends on it
 		s, err = c.TryPodAddresses(ctx, s, g.Hosts...)

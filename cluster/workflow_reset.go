@@ -31,7 +31,7 @@ type ResetOptions struct {
 // the backups on this computer, and returns them, the newest first. Hosts that cannot be reached are errors, and do
 // not stop the others.
 func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []SavedBackup, err error) {
-	c.LeaveOut = NotConnected
+	c.start(NotConnected)
 	if r, err = c.planFor(ctx, Reset{}); err != nil {
 		return r, nil, unchanged(err)
 	}

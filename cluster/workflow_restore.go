@@ -40,6 +40,7 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
+	c.start(Absent)
 	r, err := c.planRestore(ctx, a, former, o.Ignore)
 	if err != nil {
 		return r, unchanged(err)

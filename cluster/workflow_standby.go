@@ -45,7 +45,7 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 	if err != nil {
 		return r, unchanged(err)
 	}
-	c.LeaveOut = nil
+	c.start(nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, Standby{Sources: sources, Ignore: ignore})
@@ -92,7 +92,7 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 		return r, unchanged(err)
 	}
 	defer first.Close()
-	c.LeaveOut = nil
+	c.start(nil)
 	s, err := c.survey(ctx)
 	if err != nil {
 		return r, unchanged(err)

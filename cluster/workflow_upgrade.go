@@ -72,7 +72,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 	if err := c.openBundle(NeedAll); err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.LeaveOut = Absent
+	c.start(Absent)
 	return c.apply(ctx, g)
 }
 
@@ -105,7 +105,7 @@ func (c *Cluster) setVersion(version string) ([]byte, error) {
 func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err error) {
 	undo := c.keepInventory()
 	defer func() { undo() }()
-	c.LeaveOut = Absent
+	c.start(Absent)
 	original, to := c.Inventory.Kubernetes, o.version()
 	if to == "" {
 		if to, err = c.previousVersion(ctx); err != nil {
@@ -193,7 +193,7 @@ func (c *Cluster) RollbackEtcd(ctx context.Context, bundle string) (r Result, er
 		return r, err
 	}
 	c.use(b, note)
-	c.LeaveOut = Absent
+	c.start(Absent)
 	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); err == nil {
 		c.note(fmt.Sprintf("All members have etcd %s. Continue with the release of %s: `muster apply` with a later etcd in its bundle upgrades them again.", version, bundle))
 	}
