@@ -31,7 +31,7 @@ type Cluster struct {
 	// nor a control plane has one. Observe sets it to that of the program muster, which it creates if necessary.
 	BackupKey string
 	// ManualBackups is set by a caller that chooses BackupKey, and calls SaveBackups before a Reset, or wants
-	// no backups. Nothing is written on this computer then.
+	// no backups. Observe and Run write nothing on this computer then.
 	ManualBackups bool
 	// Command is what the operator has entered, without secrets, for the records of runs.
 	Command string
@@ -40,8 +40,7 @@ type Cluster struct {
 	// Options are those of Open. Workflows use them.
 	Options Options
 
-	opened  time.Time
-	started bool // a workflow
+	opened time.Time
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
 	retired           error
 	unlock, stopWatch func() // may be nil

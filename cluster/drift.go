@@ -38,9 +38,11 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	if c.retired != nil {
 		return d, c.retired
 	}
-	c.Pool.Guest = true
-	c.LeaveOut = func(inventory.Host, error) bool { return true }
-	s, err := c.Observe(ctx)
+	c.start(func(inventory.Host, error) bool { return true })
+	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
+	s, err := c.observe(ctx)
+	defer func(key string) { c.BackupKey = key }(c.BackupKey)
+	_ = c.chooseBackupKey(s, false) // used only if the control planes have lost their configuration of backups
 	d.addLeftOut(s)
 	if err == nil && d.addUninstalled(s) {
 		return d, nil

@@ -89,6 +89,9 @@ func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
 
 // observe is Observe, and writes nothing on this computer.
 func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
+	if c.Pool.Bundle == nil && c.Options.Need == NeedNothing {
+		return State{}, errors.New("the cluster was opened without a bundle: use another Options.Need")
+	}
 	var bundled EtcdVersions
 	var read sync.WaitGroup
 	if b := c.Pool.Bundle; b != nil {

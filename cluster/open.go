@@ -90,7 +90,7 @@ func New(file string, inv inventory.Inventory, source []byte, o Options) (_ *Clu
 	return c, nil
 }
 
-// Close closes the connections, and releases all locks.
+// Close closes the connections, and unlocks the cluster. It must not be used afterwards.
 func (c *Cluster) Close() error {
 	if c.unlock != nil {
 		defer c.unlock()
@@ -142,8 +142,14 @@ func (c *Cluster) openBundle(need Need) (err error) {
 // use replaces the pool by one for the inventory and a bundle, which may be nil.
 func (c *Cluster) use(b *bundle.Bundle, note string) {
 	_ = c.closePool() // its work is over
-	c.Pool = &pool.Pool{Inventory: c.Inventory, Bundle: b, Locked: !c.Options.DryRun, Guest: c.Options.Guest, SSH: c.Options.SSH, AtOnce: c.Options.AtOnce}
-	if b != nil {
+	old, o := cmp.Or(c.Pool, new(pool.Pool)), c.Options
+	c.Pool = &pool.Pool{
+		Inventory: c.Inventory, Bundle: b, Locked: !o.DryRun, Guest: o.Guest, SSH: o.SSH, AtOnce: o.AtOnce,
+		SilenceTimeout: old.SilenceTimeout, PeerTimeout: old.PeerTimeout,
+	}
+	if b == nil {
+		c.Artifacts = nil
+	} else if b != old.Bundle {
 		b.Hold()
 		c.Artifacts = b
 	}

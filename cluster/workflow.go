@@ -26,7 +26,7 @@ type Result struct {
 	Question *Question
 	// Report has the times since Open.
 	Report plan.Report
-	// Done reports whether the plan has run to its end. An error is then about hosts that were left out, or a later test.
+	// Done reports whether the plan has run to its end. An error is then about hosts that were left out, or a later part of the workflow.
 	Done bool
 	// Differences are those of hosts that were reset.
 	Differences Differences
@@ -43,13 +43,12 @@ func ValidateChecks(checks []string) error {
 	return errors.Join(errs...)
 }
 
-// start begins a workflow. A cluster from Open gets new connections if it has had one before: a pool remembers
-// hosts that have failed, and those that were reset since.
+// start begins a workflow. A cluster from Open gets new connections: a pool remembers hosts that have failed,
+// and those that were reset since.
 func (c *Cluster) start(leaveOut func(inventory.Host, error) bool) {
-	if c.started && !c.opened.IsZero() {
+	if c.LeaveOut = leaveOut; !c.opened.IsZero() {
 		c.use(c.Pool.Bundle, "")
 	}
-	c.LeaveOut, c.started = leaveOut, true
 }
 
 // unchanged adds to an error that the workflow has not begun.

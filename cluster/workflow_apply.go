@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
 )
 
@@ -35,6 +36,9 @@ func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
 
 // Join adds hosts of the inventory to the running cluster, and tests a pod on each.
 func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (Result, error) {
+	if len(hosts) == 0 {
+		return Result{}, errors.New("no host is named")
+	}
 	c.start(AbsentOthers(hosts...))
 	return c.install(ctx, Converge{Hosts: hosts, Ignore: ignore})
 }
@@ -67,6 +71,7 @@ type ApplyOptions struct {
 }
 
 // Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
+// Without Drain.Timeout it refuses changes for which pods have to move.
 func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
 	if c.start(Absent); o.All {
 		c.LeaveOut = nil
@@ -89,7 +94,7 @@ type change struct {
 	installs bool // also hosts that have joined get the warnings of preflight
 	running  bool // the cluster has to exist
 	saved    *saved.Plan
-	begin    func() error // is called after all checks and questions; may be nil
+	begin    func(plan.Plan) error // is called after all checks and questions; may be nil
 }
 
 func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
@@ -113,7 +118,11 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 			return etcd, errors.Join(err, errors.New("the upgrade of etcd is not complete: `muster apply` continues it, and `muster rollback --etcd BUNDLE` undoes it"))
 		}
 		c.note(fmt.Sprintf("All members have etcd %s.", r.Before.Etcd.Bundle))
-		if r, err = c.prepareChange(ctx, g, true); err != nil {
+		confirmed := Reinstalls(r.Plan)
+		if r, err = c.prepareChange(ctx, g, true); err == nil && Reinstalls(r.Plan) != confirmed {
+			err = errors.New("other hosts would lose a role now: run the same command again")
+		}
+		if err != nil {
 			return r, fmt.Errorf("etcd was upgraded, and the other changes have not begun: %w", err)
 		}
 	}
@@ -153,14 +162,14 @@ func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
 	case c.Options.DryRun:
 		return nil
 	case loses != "":
-		err = c.ask(ctx, Question{Text: loses + "."})
+		err = c.ask(ctx, Question{Text: loses + ".", Losses: r.Plan.Losses})
 	case len(s.Applied.TakesAway()) > 0 && !g.Restored && g.saved == nil: // which were reviewed
-		err = c.ask(ctx, Question{Text: "This applies " + c.File + ".", Optional: true})
+		err = c.ask(ctx, Question{Text: "This applies " + c.File + ".", Losses: r.Plan.Losses, Optional: true})
 	}
 	if err != nil || g.begin == nil {
 		return err
 	}
-	return g.begin()
+	return g.begin(r.Plan)
 }
 
 // applyGoal is apply for other goals that converge hosts, without a question.

@@ -44,12 +44,13 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if err := errors.Join(c.Validate(Standby{}), ValidateChecks(o.Ignore)); err != nil {
 		return r, unchanged(err)
 	}
+	c.start(Absent)
+	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	if o.Force && len(c.Inventory.Backup.Copies) > 0 {
 		// Its backups would be the newest ones among those of the cluster that serves.
 		c.Inventory.Backup.Copies = nil
 		c.note(fmt.Sprintf("with --force, backups are not copied to backup.copies; if this is no drill, `muster apply -f %s` starts that afterwards", c.File))
 	}
-	c.start(Absent)
 	s, err := c.observe(ctx)
 	if err != nil {
 		return r, unchanged(err)

@@ -27,8 +27,7 @@ type RestoreOptions struct {
 	Kubeconfig Kubeconfig
 }
 
-// Restore replaces the cluster by that of a backup, on its hosts or on new ones, after a question. Afterwards Inventory
-// lacks the control planes that could not be reached.
+// Restore replaces the cluster by that of a backup, on its hosts or on new ones, after a question.
 func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptions) (Result, error) {
 	if !a.Manifest.Restorable && !o.Untested {
 		return Result{}, unchanged(fmt.Errorf("the backup could not be restored when it was created: %s; use another backup, or --untested to try it", a.Manifest.Problem))
@@ -41,6 +40,7 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 		return Result{}, unchanged(err)
 	}
 	c.start(Absent)
+	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	r, err := c.planRestore(ctx, a, former, o.Ignore)
 	if err != nil {
 		return r, unchanged(err)
@@ -75,11 +75,12 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 	return c.planned(ctx, s, g)
 }
 
-// joinOthers has the other hosts join a cluster that was restored from a state.
+// joinOthers has the other hosts join a cluster that was restored from a state. It takes the control planes
+// that could not be reached out of Inventory, for the rest of the workflow.
 func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string) (Result, error) {
 	c.note("the cluster has the state of the backup; the other hosts join it")
 	rest, absent := c.WithoutAbsent(before)
-	*c = *rest
+	c.Inventory = rest.Inventory
 	r, err := c.applyRestored(ctx, ignore)
 	if err != nil {
 		return r, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 )
 
@@ -93,6 +94,7 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 	}
 	defer first.Close()
 	c.start(nil)
+	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	s, err := c.survey(ctx)
 	if err != nil {
 		return r, unchanged(err)

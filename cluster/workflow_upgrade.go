@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/leave"
+	"github.com/muster-project/muster/plan"
 )
 
 // VersionOptions are the options of Upgrade and Rollback.
@@ -25,13 +26,12 @@ type VersionOptions struct {
 	// To is the version of Kubernetes. A minor version, such as 1.37, stands for the patch release that muster builds.
 	To     string
 	Ignore []string // checks whose errors are warnings
-	// Drain is how pods leave nodes; a timeout of 0 means DefaultDrainTimeout.
-	Drain leave.Drain
+	// Drain is how pods leave nodes; nil means DefaultDrainTimeout, and no loss of data.
+	Drain *leave.Drain
 }
 
 func (o VersionOptions) goal() Converge {
-	o.Drain.Timeout = cmp.Or(o.Drain.Timeout, DefaultDrainTimeout)
-	return Converge{Ignore: o.Ignore, Drain: o.Drain}
+	return Converge{Ignore: o.Ignore, Drain: *cmp.Or(o.Drain, &leave.Drain{Timeout: DefaultDrainTimeout})}
 }
 
 func (o VersionOptions) version() string {
@@ -42,8 +42,8 @@ func (o VersionOptions) version() string {
 	return to
 }
 
-// Upgrade is Apply for a running cluster from Open with another version of Kubernetes, by default that of the inventory. Once all
-// checks have passed, it asks, and writes the version into the inventory file.
+// Upgrade is Apply for a running cluster from Open with another version of Kubernetes, by default that of the inventory.
+// Any other one is written into the inventory file, after all checks and a question.
 func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error) {
 	from, to := c.Inventory.Kubernetes, cmp.Or(o.version(), c.Inventory.Kubernetes)
 	if to != from && !kubernetes.Supported(to) {
@@ -57,8 +57,8 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 		if err != nil {
 			return Result{}, unchanged(fmt.Errorf("%s: %w", c.File, err))
 		}
-		g.begin = func() error {
-			if err := c.ask(ctx, Question{Text: fmt.Sprintf("This changes cluster %s and %s to Kubernetes %s.", c.Inventory.Cluster, c.File, to)}); err != nil {
+		g.begin = func(p plan.Plan) error {
+			if err := c.ask(ctx, Question{Text: fmt.Sprintf("This changes cluster %s and %s to Kubernetes %s.", c.Inventory.Cluster, c.File, to), Losses: p.Losses}); err != nil {
 				return err
 			}
 			if err := inventoryfile.Replace(c.File, text); err != nil {
@@ -124,7 +124,7 @@ func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err
 	if ok, err := c.consent(ctx, &r, fmt.Sprintf("Cluster %s returns to Kubernetes %s.", c.Inventory.Cluster, to)); !ok {
 		return r, err
 	}
-	g := change{Converge: o.goal(), begin: func() error { undo = func() {}; return nil }}
+	g := change{Converge: o.goal(), begin: func(plan.Plan) error { undo = func() {}; return nil }}
 	g.Older = true
 	return c.apply(ctx, g)
 }
@@ -192,9 +192,12 @@ func (c *Cluster) RollbackEtcd(ctx context.Context, bundle string) (r Result, er
 	if ok, err := c.consent(ctx, &r, fmt.Sprintf("Cluster %s returns to etcd %s.", c.Inventory.Cluster, version)); !ok {
 		return r, err
 	}
+	undo := c.keepInventory()
 	c.use(b, note)
 	c.start(Absent)
-	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); err == nil {
+	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); !r.Done {
+		undo()
+	} else if err == nil {
 		c.note(fmt.Sprintf("All members have etcd %s. Continue with the release of %s: `muster apply` with a later etcd in its bundle upgrades them again.", version, bundle))
 	}
 	return r, err

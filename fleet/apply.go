@@ -62,7 +62,7 @@ func (p Proposal) Pending(c Cluster) bool {
 }
 
 // Apply changes the clusters of a proposal in its waves; see Rollout. events may be nil. Options.Confirm is asked only
-// about hosts that lose a role although the proposal does not show that.
+// for clusters in which the proposal shows no host that loses a role.
 func (f Fleet) Apply(ctx context.Context, p Proposal, settle time.Duration, events Events) Outcome {
 	if events == nil {
 		events = noEvents{}

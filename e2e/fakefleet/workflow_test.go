@@ -29,6 +29,9 @@ func TestWorkflowsOfAProgram(t *testing.T) {
 	}
 	defer c.Close()
 	ctx, w2 := t.Context(), cluster.Remove{Hosts: []string{"w-2"}}
+	if d, err := c.Drift(ctx, cluster.Converge{}); err != nil || len(d.Drifted) != 3 {
+		t.Fatalf("drift of bare hosts: %v, %v", d.Drifted, err)
+	}
 	if _, err := c.Init(ctx); err != nil {
 		t.Fatal(err)
 	}

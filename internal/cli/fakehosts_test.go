@@ -118,6 +118,8 @@ func TestUpgradeWritesTheVersionOnlyWhenItBegins(t *testing.T) {
 	f.describe(first, version.Version)
 	f.expect(exit.Error, "there is no cluster on it yet", "upgrade", next, "--bundle", nextBundle)
 	f.expect(exit.OK, "", "cluster", "init")
+	f.expect(exit.Error, "is empty", "upgrade", "")
+	f.expect(exit.Error, "is empty", "certs", "rotate-ca", "--until", "")
 	f.expect(exit.Error, "unsupported version", "upgrade", "latest")
 	f.expect(exit.Error, "no host was changed", "upgrade", next)
 	f.expect(exit.Error, next, "upgrade", far, "--bundle", farBundle)

@@ -7,10 +7,6 @@
 // On hosts it owns /etc/muster/adopting, /etc/kubernetes/kubeadm, /var/lib/etcd/kubeadm-snapshot.db and
 // the drop-ins that hide those of packages.
 //
-// # Order
-//
-// `muster adopt` runs the tasks of an install in another order (phases/adopt), with steps that end kubeadm's programs,
-// and then an ordinary apply. /etc/muster/adopting makes all other goals refuse meanwhile. The journal marks kubeadm's
-// data as inherited, so that a reset deletes them instead of restoring a part
-// (docs/decisions/016-adoption-of-kubeadm-clusters.md).
+// An ordinary apply follows. /etc/muster/adopting makes all other goals refuse meanwhile. The journal marks
+// kubeadm's data as inherited, so that a reset deletes them instead of restoring a part.
 package adopt

@@ -72,6 +72,9 @@ func (o *rotateCAOptions) validate(cmd *cobra.Command, _ []string) error {
 			return fmt.Errorf("--%s cannot be combined with --abort, which returns to the CAs from before the rotation", name)
 		}
 	}
+	if o.rotate.Until == "" { // as from a variable that is not set
+		return errors.New("--until is empty: choose one of trust, reissue, switch, drop")
+	}
 	return o.rotate.Validate()
 }
 

@@ -197,7 +197,7 @@ func download(ctx context.Context, c *session.Session, b cluster.Backup, dir str
 	return c.Resultf("%s: `muster restore %s` makes a cluster of it", saved.Path, cmdline.Quote(saved.Path))
 }
 
-// requireKeys is readKeys for a command that needs one.
+// requireKeys is session.ReadKeys for a command that needs one.
 func requireKeys(ctx context.Context, paths []string) ([]age.Identity, error) {
 	if len(paths) == 0 {
 		return cluster.DefaultKeys()

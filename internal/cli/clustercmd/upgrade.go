@@ -4,6 +4,8 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/cli/session"
 	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/phases/leave"
 )
 
 type upgradeOptions struct {
@@ -26,7 +29,7 @@ func NewUpgradeCommand() *cobra.Command {
 		Short:   "Upgrade Kubernetes",
 		Example: "muster upgrade 1.37 --dry-run\nmuster upgrade 1.37.3 --yes",
 		Long: "Checks that the cluster can take VERSION, asks, writes it into the inventory file, and does what `muster apply` does: a backup, then the API servers, " +
-			"then the nodes in turn. Without VERSION it is the one in the file. `muster bundle versions` lists the versions; minor versions are upgraded one at a time.\n\n" +
+			"then the nodes in turn. Without VERSION it is the one in the file, and nothing is asked. `muster bundle versions` lists the versions; minor versions are upgraded one at a time.\n\n" +
 			"After a failure or an interruption, the same command continues. `muster rollback` returns to the version before, " +
 			"until `muster apply --accept-upgrade` switches to the APIs of the new one.",
 		Args: cobra.MaximumNArgs(1),
@@ -36,13 +39,17 @@ func NewUpgradeCommand() *cobra.Command {
 		cmd.ValidArgs = append(cmd.ValidArgs, r.Version)
 	}
 	o.AddRun(cmd)
-	session.AddDrain(cmd, &o.version.Drain)
+	o.version.Drain = new(leave.Drain)
+	session.AddDrain(cmd, o.version.Drain)
 	o.AddYes(cmd)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "run the checks, and change nothing")
 	return cmd
 }
 
 func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	if slices.Contains(args, "") {
+		return errors.New("the version is empty: omit the argument for that of the inventory")
+	}
 	o.version.To, o.version.Ignore = strings.Join(args, ""), o.Ignore
 	r, err := c.Upgrade(ctx, o.version)
 	switch err := c.Report(r, err); {
@@ -78,7 +85,8 @@ func NewRollbackCommand() *cobra.Command {
 		RunE: o.RunE(session.Switches, o.run),
 	}
 	o.AddRun(cmd)
-	session.AddDrain(cmd, &o.version.Drain)
+	o.version.Drain = new(leave.Drain)
+	session.AddDrain(cmd, o.version.Drain)
 	o.AddYes(cmd)
 	cmd.Flags().StringVar(&o.version.To, "to", "", "`version` to return to; default: the one that the control planes still have")
 	cmd.Flags().StringVar(&o.etcd, "etcd", "", "return etcd instead, to the version in this former `bundle`")

@@ -73,7 +73,7 @@ func (p *Fleet) Follow(c fleet.Cluster, a fleet.Activity, work func(func(cluster
 	return err
 }
 
-// FollowChange is follow for a cluster that is changed, and has a log of its own.
+// FollowChange is Follow for a cluster that is changed, and has a log of its own.
 func (p *Fleet) FollowChange(c fleet.Cluster, log *Reporter, work func(func(cluster.Event)) error) error {
 	w := p.begin(c.Name)
 	defer p.leave(w)

@@ -35,7 +35,7 @@ func (f *Flags) Add(cmd *cobra.Command) {
 	AddConnection(cmd)
 }
 
-// AddRun is add for a command that checks hosts, and reports its run.
+// AddRun is Add for a command that checks hosts, and reports its run.
 func (f *Flags) AddRun(cmd *cobra.Command) {
 	f.Add(cmd)
 	AddIgnore(cmd, &f.Ignore)

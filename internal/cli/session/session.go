@@ -30,13 +30,13 @@ type Session struct {
 // Access is how a command uses a cluster.
 type Access int
 
-// Values of access.
+// Values of Access.
 const (
 	Changes  Access = iota // locks it, except in a dry run
-	Switches               // as changes, and the workflow chooses the bundle
+	Switches               // as Changes, and the workflow chooses the bundle
 	Reads                  // may upload muster-node
 	Visits                 // writes nothing on hosts
-	Browses                // as visits, with the bundle of any version
+	Browses                // as Visits, with the bundle of any version
 )
 
 // HealthTimeout is that of cluster.Options. Tests shorten it.
@@ -146,7 +146,7 @@ type lossJSON struct {
 	Backups []cluster.SavedBackup `json:"backups,omitempty"` // that a reset has saved, the newest first
 }
 
-// ReportLoss is report for a workflow that deletes data. saved may be nil.
+// ReportLoss is Report for a workflow that deletes data. saved may be nil.
 func (c *Session) ReportLoss(r cluster.Result, saved []cluster.SavedBackup, err error) error {
 	switch {
 	case r.Question == nil:
