@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/kubernetes/fields"
 )
 
 // APIVersion is the version of the file's format.
@@ -200,7 +199,7 @@ type addressText struct {
 func (r *reader) file(root *yaml.Node) file {
 	var f file
 	r.version = versionOf(root)
-	r.mapping(value{"", root}, map[string]func(value){
+	r.mapping(value{"", root}, r.withSettings(&f.inv.Settings, map[string]func(value){
 		"apiVersion": r.apiVersion,
 		"from":       r.from,
 		"cluster":    func(v value) { f.inv.Cluster = r.label(v) },
@@ -233,14 +232,7 @@ func (r *reader) file(root *yaml.Node) file {
 		"podSecurity":        func(v value) { f.inv.PodSecurity = r.podSecurity(v) },
 		"registries":         func(v value) { f.inv.Registries = r.registries(v) },
 		"podEvictionTimeout": func(v value) { f.inv.PodEvictionTimeout = r.seconds(v) },
-
-		"sysctl":        func(v value) { f.inv.Settings.Sysctl = r.sysctl(v) },
-		"featureGates":  func(v value) { f.inv.Settings.FeatureGates = r.featureGates(v) },
-		"kubelet":       func(v value) { f.inv.Settings.Kubelet = r.kubelet(v) },
-		"scheduler":     func(v value) { f.inv.Settings.Scheduler = r.configuration(v, fields.Scheduler, ownSchedulerFields()) },
-		"arguments":     func(v value) { f.inv.Settings.Arguments = r.arguments(v) },
-		"cloudProvider": r.choice(&f.inv.Settings.CloudProvider, "a cloud provider", External),
-	})
+	}))
 	return f
 }
 

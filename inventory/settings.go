@@ -31,6 +31,29 @@ type Settings struct {
 	CloudProvider string
 }
 
+// normalSettings are Settings in the normal form of the file.
+type normalSettings struct {
+	Sysctl        map[string]string            `yaml:"sysctl,omitempty"`
+	FeatureGates  map[string]bool              `yaml:"featureGates,omitempty"`
+	Kubelet       map[string]any               `yaml:"kubelet,omitempty"`
+	Scheduler     map[string]any               `yaml:"scheduler,omitempty"`
+	Arguments     map[string]map[string]string `yaml:"arguments,omitempty"`
+	CloudProvider string                       `yaml:"cloudProvider,omitempty"`
+}
+
+// withSettings adds the keys of Settings to the others at the top of the file.
+func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[string]func(value) {
+	maps.Copy(top, map[string]func(value){
+		"sysctl":        func(v value) { s.Sysctl = r.sysctl(v) },
+		"featureGates":  func(v value) { s.FeatureGates = r.featureGates(v) },
+		"kubelet":       func(v value) { s.Kubelet = r.kubelet(v) },
+		"scheduler":     func(v value) { s.Scheduler = r.configuration(v, fields.Scheduler, ownSchedulerFields()) },
+		"arguments":     func(v value) { s.Arguments = r.arguments(v) },
+		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
+	})
+	return top
+}
+
 // External is the only value of Settings.CloudProvider.
 const External = "external"
 

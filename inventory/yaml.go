@@ -42,12 +42,7 @@ type normalFile struct {
 
 	Addons map[string]map[string]any `yaml:"addons,omitempty"`
 
-	Sysctl        map[string]string            `yaml:"sysctl,omitempty"`
-	FeatureGates  map[string]bool              `yaml:"featureGates,omitempty"`
-	Kubelet       map[string]any               `yaml:"kubelet,omitempty"`
-	Scheduler     map[string]any               `yaml:"scheduler,omitempty"`
-	Arguments     map[string]map[string]string `yaml:"arguments,omitempty"`
-	CloudProvider string                       `yaml:"cloudProvider,omitempty"`
+	Settings normalSettings `yaml:",inline"`
 
 	Hosts []normalHost `yaml:"hosts"`
 }
@@ -188,9 +183,7 @@ func (i Inventory) normal() normalFile {
 
 		PodEvictionTimeout: i.PodEvictionTimeout.String(), PodSecurity: normalPodSecurity(i.PodSecurity),
 		Certificates: normalCertificates{i.Certificates.Validity.String()}, LoadBalancer: i.LoadBalancer.normal(), Addons: normalAddons(i.Addons),
-
-		Sysctl: i.Settings.Sysctl, FeatureGates: i.Settings.FeatureGates, Kubelet: i.Settings.Kubelet, Scheduler: i.Settings.Scheduler,
-		Arguments: i.Settings.Arguments, CloudProvider: i.Settings.CloudProvider,
+		Settings: normalSettings(i.Settings),
 	}
 	if i.Standby.Primary != "" {
 		f.Standby = normalStandby{i.Standby.Primary, i.Standby.MaxAge.String()}
