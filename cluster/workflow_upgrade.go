@@ -53,7 +53,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 	if to != from {
 		undo := c.keepInventory()
 		defer func() { undo() }()
-		text, err := c.setVersion(to)
+		write, err := c.setVersion(to)
 		if err != nil {
 			return Result{}, unchanged(fmt.Errorf("%s: %w", c.File, err))
 		}
@@ -61,7 +61,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 			if err := c.ask(ctx, Question{Text: fmt.Sprintf("This changes cluster %s and %s to Kubernetes %s.", c.Inventory.Cluster, c.File, to), Losses: p.Losses}); err != nil {
 				return err
 			}
-			if err := inventoryfile.Replace(c.File, text); err != nil {
+			if err := write(); err != nil {
 				return unchanged(fmt.Errorf("write the version into %s: %w", c.File, err))
 			}
 			undo = func() {}
@@ -85,19 +85,25 @@ func (c *Cluster) keepInventory() (restore func()) {
 	}
 }
 
-// setVersion changes the version in memory, and returns the text for the file.
-func (c *Cluster) setVersion(version string) ([]byte, error) {
+// setVersion changes the version in memory, and returns a function that changes the file.
+func (c *Cluster) setVersion(version string) (write func() error, _ error) {
 	if info, err := os.Stat(c.File); err != nil || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("not a regular file: set `kubernetes: %s` in its source, and run `muster upgrade`", version)
 	}
-	text, err := os.ReadFile(c.File)
+	var text []byte
+	old, err := os.ReadFile(c.File)
 	if err == nil {
-		text, err = inventory.SetKubernetes(text, inventoryfile.Dir(c.File), version)
+		text, err = inventory.SetKubernetes(old, inventoryfile.Dir(c.File), version)
 	}
 	if err == nil {
 		c.Inventory, c.Source, err = inventory.ParseInstalled(bytes.NewReader(text), inventoryfile.Dir(c.File))
 	}
-	return text, err
+	return func() error {
+		if now, err := os.ReadFile(c.File); err != nil || !bytes.Equal(now, old) {
+			return cmp.Or(err, errors.New("it was edited meanwhile: run the same command again"))
+		}
+		return inventoryfile.Replace(c.File, text)
+	}, err
 }
 
 // Rollback returns a cluster from Open to an earlier version of Kubernetes, by default the one before the last upgrade.

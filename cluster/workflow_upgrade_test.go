@@ -3,13 +3,17 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/kubernetes"
 )
 
 func TestWayBackNamesTheBackup(t *testing.T) {
@@ -31,5 +35,19 @@ func TestWayBackNamesTheBackup(t *testing.T) {
 	}
 	if got := wayBack(inv, "prod.yaml", all[:2], now); !strings.HasPrefix(got, "No control plane") || !strings.HasSuffix(got, "muster restore -f prod.yaml FILE") {
 		t.Errorf("without a backup: %s", got)
+	}
+}
+
+func TestUpgradeKeepsAnEditDuringItsQuestion(t *testing.T) {
+	c := Cluster{File: filepath.Join(t.TempDir(), "muster.yaml")}
+	text := "{apiVersion: muster/v1, cluster: demo, kubernetes: 1.36.8, hosts: [{name: a, address: 192.0.2.1, roles: [control-plane, etcd]}]}\n"
+	created := os.WriteFile(c.File, []byte(text), 0o600)
+	write, err := c.setVersion(kubernetes.Newest().Version)
+	if err := errors.Join(created, err, os.WriteFile(c.File, []byte(text+"# mine\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	err = write()
+	if got, _ := os.ReadFile(c.File); err == nil || string(got) != text+"# mine\n" {
+		t.Errorf("got %v and\n%s", err, got)
 	}
 }
