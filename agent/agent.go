@@ -255,10 +255,14 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.task.Change(ctx, e.host(), s); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("record the run: %w", err))
 	}
+	if err := e.keepEdits(ctx, s); err != nil {
+		return e.fail(ctx, s, err)
+	}
 	relabel := step.Relabel(e.agent.Host, s)
 	if err := e.do(ctx, s); err != nil {
 		return e.fail(ctx, s, err)
 	}
+	step.NoteWritten(e.agent.Host, s)
 	if err := relabel(ctx); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("set SELinux labels: %w", err))
 	}
@@ -266,6 +270,15 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 	}
 	return e.report(s, step.Changed, nil)
+}
+
+// keepEdits saves and reports what others have changed and the step overwrites.
+func (e applier) keepEdits(ctx context.Context, s step.Step) error {
+	warnings, err := step.KeepEdits(ctx, e.host(), s)
+	for _, text := range warnings {
+		err = errors.Join(err, e.report(s, step.Warning, errors.New(text)))
+	}
+	return err
 }
 
 func (e applier) isDone(ctx context.Context, s step.Step) (done bool, err error) {

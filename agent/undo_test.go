@@ -61,7 +61,7 @@ func configured(t *testing.T) *testHost {
 
 // state is all that an undo restores.
 func (h *testHost) state() string {
-	return fmt.Sprint(h.Tree("/run", step.JournalPath, records.Dir, step.InverseDir, "/var/lib/muster/before"), h.Units.Active(), h.Units.StartedOn["app.service"],
+	return fmt.Sprint(h.Tree("/run", step.JournalPath, records.Dir, step.InverseDir, "/var/lib/muster/before", "/var/lib/muster/written"), h.Units.Active(), h.Units.StartedOn["app.service"],
 		h.API.Object(configMap + "/a")["data"], h.API.Object(configMap+"/b"))
 }
 

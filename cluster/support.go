@@ -172,7 +172,7 @@ func commands(all ...string) string {
 func configuration() []string {
 	return []string{
 		templates.EtcdConfigPath, templates.AuthenticationPath, templates.AdmissionPath, templates.SchedulerConfigPath, templates.KubeletConfigPath,
-		templates.ContainerdConfigPath, templates.FlannelNetConfPath, templates.FlannelSubnetEnv, templates.CNIConflistPath, templates.ProxierConfigPath,
+		templates.ContainerdConfigPath, templates.FlannelNetConfPath, templates.FlannelSubnetEnv, templates.PodConflistPath, templates.ProxierConfigPath,
 		templates.KubeProxyConfigPath, templates.SysctlPath, templates.ReconcilerConfigPath, templates.VIPConfigPath, templates.ModulesLoadPath, "/etc/resolv.conf", "/etc/hosts",
 	}
 }

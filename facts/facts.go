@@ -104,22 +104,24 @@ type Facts struct {
 	Heartbeat time.Duration `json:",omitempty"`
 	// Delays are measured on hosts that have or get a member of etcd, if there are others.
 	Delays Delays `json:",omitzero"`
-	// Left, CNI and DropIns were left by other programs. They are only read on a
+	// Left and DropIns were left by other programs. They are only read on a
 	// host that is in no cluster.
 	Left []Data
-	CNI  []string // files that the runtime would use to configure the pod network
-	// CustomCNI are those that it would use if the cluster had another pod network than flannel.
-	CustomCNI []string `json:",omitempty"`
-	DropIns   []DropIn
-	Proxies   []Proxy
-	Firewall  Firewall
-	Sysctls   []Setting // from files that muster did not write; the last one of a key applies
-	SELinux   bool      // enforcing
-	System    System    `json:",omitzero"`
-	Machine   string    // /etc/machine-id
-	Boot      string    // ID of the running kernel
-	Client    string    // address that the operator connects from
-	Problems  []string
+	// CustomCNI are the configurations of other programs in templates.CustomCNIConfDir, and CNI those in
+	// templates.CNIConfDir. FormerCNIDir reports whether containerd is configured with the latter.
+	CNI          []string
+	CustomCNI    []string `json:",omitempty"`
+	FormerCNIDir bool     `json:",omitempty"`
+	DropIns      []DropIn
+	Proxies      []Proxy
+	Firewall     Firewall
+	Sysctls      []Setting // from files that muster did not write; the last one of a key applies
+	SELinux      bool      // enforcing
+	System       System    `json:",omitzero"`
+	Machine      string    // /etc/machine-id
+	Boot         string    // ID of the running kernel
+	Client       string    // address that the operator connects from
+	Problems     []string
 	// Blocked are connections between this host and others that packets do not
 	// get through. Package pool sets it.
 	Blocked []Way

@@ -238,7 +238,7 @@ func (g gatherer) containerd(k *Kubeadm) {
 }
 
 func (g gatherer) podNetwork(k *Kubeadm) {
-	if len(g.facts.CustomCNI) == 0 {
+	if len(g.facts.CustomCNI) == 0 || g.facts.Cluster != "" {
 		return
 	}
 	var config struct{ Plugins []struct{ Type string } }

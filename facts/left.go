@@ -58,12 +58,12 @@ var foreignUnits = []string{
 func (g gatherer) cluster(ctx context.Context) {
 	g.facts.Mark = g.read(ClusterFile)
 	g.facts.Cluster = ClusterOf(g.facts.Mark)
+	g.networks()
 	if g.facts.Cluster != "" {
 		g.facts.Installed = slices.DeleteFunc(services.Units(services.All()), func(unit string) bool { return !g.exists(templates.UnitDir + "/" + unit) })
 		return
 	}
 	g.left()
-	g.networks()
 	g.dropIns()
 	g.firewall(ctx)
 	for _, name := range foreignUnits {
@@ -213,9 +213,10 @@ func (g gatherer) isMount(dir string) bool {
 // networks lists the files that the runtime would use to configure the pod
 // network: it takes the first one by name (max_conf_num of containerd).
 func (g gatherer) networks() {
+	g.facts.FormerCNIDir = strings.Contains(g.head(templates.ContainerdConfigPath), templates.CNIConfDir)
 	for dir, found := range map[string]*[]string{templates.CNIConfDir: &g.facts.CNI, templates.CustomCNIConfDir: &g.facts.CustomCNI} {
 		for _, path := range g.under(dir) {
-			if slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(path)) && path != templates.CNIConflistPath {
+			if slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(path)) && filepath.Base(path) != filepath.Base(templates.PodConflistPath) {
 				*found = append(*found, path)
 			}
 		}
@@ -259,4 +260,9 @@ func deciding(text string) []string {
 		}
 	}
 	return keys
+}
+
+// PrecedingCNI returns the configurations that containerd prefers to that of muster's pod network.
+func (f Facts) PrecedingCNI() []string {
+	return slices.DeleteFunc(slices.Clone(f.CustomCNI), func(name string) bool { return name > templates.PodConflistPath })
 }

@@ -126,6 +126,7 @@ func TestClientsReadTheirKubeconfig(t *testing.T) {
 // (internal/cri/config/config.go), which cannot be imported from outside.
 type containerdConfig struct {
 	Version         int      `toml:"version"`
+	Imports         []string `toml:"imports"`
 	DisabledPlugins []string `toml:"disabled_plugins"`
 	// Timeouts have the names of plugins/services/tasks/local.go and others.
 	Timeouts map[string]string `toml:"timeouts"`
@@ -181,9 +182,10 @@ func TestContainerdReadsItsConfiguration(t *testing.T) {
 			t.Errorf("runtime %s: %+v", r.name, got)
 		}
 	}
-	if c.Version != 3 || c.Timeouts["io.containerd.timeout.task.state"] != "10s" || c.Plugins.Images.PinnedImages["sandbox"] != "muster.local/pause:3.10" ||
+	if c.Version != 3 || c.Imports[0] != "/etc/containerd/conf.d/*.toml" ||
+		c.Timeouts["io.containerd.timeout.task.state"] != "10s" || c.Plugins.Images.PinnedImages["sandbox"] != "muster.local/pause:3.10" ||
 		c.Plugins.Runtime.StatsCollectPeriod != "15s" || !c.Plugins.Diff.SyncFS || !c.Plugins.Images.LocalPull ||
-		c.Plugins.Runtime.CNI.ConfDir != templates.CNIConfDir || c.Plugins.Runtime.CNI.BinDirs[0] != templates.CNIBinDir {
+		c.Plugins.Runtime.CNI.ConfDir != templates.CustomCNIConfDir || c.Plugins.Runtime.CNI.BinDirs[0] != templates.CNIBinDir {
 		t.Errorf("%+v", c)
 	}
 }

@@ -146,7 +146,7 @@ func (u APIServerUnit) args() []string {
 		"--kubelet-certificate-authority=" + inPKI(pki.KubeletServing.CertFile()),
 		"--kubelet-client-certificate=" + inPKI(kubelet.CertFile()),
 		"--kubelet-client-key=" + inPKI(kubelet.KeyFile()),
-		"--kubelet-preferred-address-types=InternalIP,Hostname",
+		"--kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname",
 		"--profiling=false",
 		"--proxy-client-cert-file=" + inPKI(proxy.CertFile()),
 		"--proxy-client-key-file=" + inPKI(proxy.KeyFile()),
@@ -156,8 +156,6 @@ func (u APIServerUnit) args() []string {
 		"--requestheader-group-headers=X-Remote-Group",
 		"--requestheader-username-headers=X-Remote-User",
 		"--secure-port=" + strconv.Itoa(u.Port),
-		// Tokens are valid for an hour, not a year: current clients reload them.
-		"--service-account-extend-token-expiration=false",
 		"--service-account-issuer=" + ServiceAccountIssuer(u.Domain),
 		"--service-account-key-file=" + inPKI(pki.ServiceAccountPubFile),
 		"--service-account-lookup=true",
@@ -271,7 +269,7 @@ func (u ControllerManagerUnit) Args() []string {
 		"--profiling=false",
 		"--requestheader-allowed-names=" + pki.FrontProxyClient().CommonName,
 		"--requestheader-client-ca-file=" + inPKI(pki.FrontProxy.CertFile()),
-		"--root-ca-file=" + inPKI(ca.CertFile()),
+		"--root-ca-file=" + PodCAsPath,
 		"--service-account-private-key-file=/run/credentials/" + ControllerManagerService + "/" + pki.ServiceAccountKeyFile,
 		"--service-cluster-ip-range=" + joinStringers(u.ServiceCIDRs),
 		// By default 12,500 finished pods are kept.

@@ -57,7 +57,7 @@ func (u FlanneldUnit) Render() ([]byte, error) {
 		Args, Credentials                                       []string
 		Underlay                                                bool
 		Headroom                                                int
-	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CNIConfDir, CNIConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
+	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CustomCNIConfDir, PodConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
 }
 
 // credentials returns the files with which a client authenticates to the API.
@@ -177,9 +177,9 @@ type ipamRoute struct {
 	Dst string `json:"dst"`
 }
 
-// Render returns the JSON document for CNIConflistPath.
+// Render returns the JSON document for PodConflistPath.
 func (c CNIConflist) Render() ([]byte, error) {
-	n := need{what: CNIConflistPath}
+	n := need{what: PodConflistPath}
 	if err := n.some("Subnets", len(c.Subnets)).err(); err != nil {
 		return nil, err
 	}
@@ -211,9 +211,9 @@ type ReconcilerUnit struct{}
 // Render returns the unit file.
 func (ReconcilerUnit) Render() ([]byte, error) {
 	return render("muster-reconciler.service.tmpl", struct {
-		BinDir, Config, CNIConfDir string
-		Credentials                []string
-	}{BinDir, ReconcilerConfigPath, CNIConfDir, certificate(pki.Flannel(""))})
+		BinDir, Config, CNIConfDir, FormerCNIConfDir string
+		Credentials                                  []string
+	}{BinDir, ReconcilerConfigPath, CustomCNIConfDir, CNIConfDir, certificate(pki.Flannel(""))})
 }
 
 // Reconciler is the configuration of `muster-node reconcile`, which restores these

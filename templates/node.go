@@ -59,7 +59,7 @@ type ContainerdConfig struct {
 	SandboxImage string
 	// Runc is set if pods without a RuntimeClass get containerd's own shim, not muster's.
 	Runc bool
-	// CNIConfDir has the configuration of the pod network; empty means muster's own.
+	// CNIConfDir has the configuration of the pod network; empty means CustomCNIConfDir.
 	CNIConfDir string
 	// SELinux is set if containers get the container types of the host's policy.
 	SELinux bool
@@ -76,9 +76,12 @@ func (c ContainerdConfig) Render() ([]byte, error) {
 		runtime = "runc"
 	}
 	return render("containerd.toml.tmpl", struct {
-		SandboxImage, RegistryHosts, CNIBinDir, CNIConfDir, Runc, DefaultRuntime string
-		SELinux                                                                  bool
-	}{c.SandboxImage, ContainerdRegistryHosts, CNIBinDir, cmp.Or(c.CNIConfDir, CNIConfDir), BinDir + "/runc", runtime, c.SELinux})
+		SandboxImage, DropInDir, RegistryHosts, CNIBinDir, CNIConfDir, Runc, DefaultRuntime string
+		SELinux                                                                             bool
+	}{
+		c.SandboxImage, ContainerdDropInDir, OwnRegistryHosts + ":" + ContainerdRegistryHosts, CNIBinDir,
+		cmp.Or(c.CNIConfDir, CustomCNIConfDir), BinDir + "/runc", runtime, c.SELinux,
+	})
 }
 
 // KubeletUnit is kubelet.service.

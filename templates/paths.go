@@ -9,10 +9,10 @@ const (
 	// those that are used.
 	ReleasesDir = "/opt/muster/releases"
 	CNIBinDir   = "/opt/cni/bin" // also used by CNI add-ons that install their own plugins
-	// CNIConfDir is muster's own. In /etc/cni/net.d the runtime uses the first file, which
-	// may be that of another cluster or program.
+	// CNIConfDir is where the first release had the configuration of the pod network. Hosts that have
+	// the directory keep a current copy there, CNIConflistPath.
 	CNIConfDir = "/etc/muster/cni"
-	// CustomCNIConfDir is where other pod networks write theirs, unless they are configured otherwise.
+	// CustomCNIConfDir has the configuration of any pod network. The runtime uses its first file.
 	CustomCNIConfDir = "/etc/cni/net.d"
 	UnitDir          = "/etc/systemd/system"
 	ConfigDir        = "/etc/muster"
@@ -54,6 +54,12 @@ const (
 	LogindPath              = "/etc/systemd/logind.conf.d/99-kubelet.conf" // the same file that the kubelet would write
 	LogindDelayPath         = "/etc/systemd/logind.conf.d/zz-muster.conf"
 	ContainerdRegistryHosts = "/etc/containerd/certs.d"
+	// OwnRegistryHosts precedes ContainerdRegistryHosts, which programs such as Spegel empty.
+	OwnRegistryHosts    = "/etc/containerd/muster-certs.d"
+	ContainerdDropInDir = "/etc/containerd/conf.d"
+	PodConflistPath     = CustomCNIConfDir + "/10-muster.conflist"
+	// PodCAsPath has the CAs that pods get with the token of their service account.
+	PodCAsPath = "/etc/kubernetes/pod-cas.pem"
 )
 
 // Units.

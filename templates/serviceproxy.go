@@ -22,6 +22,8 @@ type ProxierUnit struct {
 	// Endpoint is the API's address for clients outside the cluster, which no Service may
 	// get. It may be empty.
 	Endpoint string
+	// Calico is set if the pod network may be Calico, which detects IPVS by an interface.
+	Calico bool
 }
 
 // Render returns the unit file.
@@ -36,6 +38,9 @@ func (u ProxierUnit) Render() ([]byte, error) {
 	}
 	if u.Endpoint != "" {
 		args = append(args, "--api-endpoint="+u.Endpoint)
+	}
+	if u.Calico {
+		args = append(args, "--compat-calico")
 	}
 	return render("muster-proxier.service.tmpl", struct {
 		BinDir            string

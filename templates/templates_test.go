@@ -123,7 +123,7 @@ func outputs() map[string]renderer {
 		"flanneld-dual.service":  templates.FlanneldUnit{Node: "w-1", Addresses: []netip.Addr{addr("2001:db8::21"), addr("10.0.0.21")}},
 		"flannel.json":           templates.FlannelNetConf{Networks: prefixes("10.244.0.0/16")},
 		"flannel-dual.json":      templates.FlannelNetConf{Networks: prefixes("10.244.0.0/16", "fd00:244::/56")},
-		"containerd-custom.toml": templates.ContainerdConfig{SandboxImage: "registry.k8s.io/pause:3.10.1", CNIConfDir: templates.CustomCNIConfDir},
+		"containerd-custom.toml": templates.ContainerdConfig{SandboxImage: "registry.k8s.io/pause:3.10.1", CNIConfDir: templates.CNIConfDir},
 		"flannel-wireguard.json": templates.FlannelNetConf{Networks: prefixes("10.244.0.0/16"), Backend: "wireguard"},
 		"flannel-always.json":    templates.FlannelNetConf{Networks: prefixes("10.244.0.0/16"), AlwaysEncapsulate: true},
 		"reconciler.json": templates.Reconciler{

@@ -10,10 +10,13 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/conflist"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -68,21 +71,36 @@ func (r *Reconciler) cniConfiguration(context.Context) ([]string, error) {
 	if err != nil || conf == nil {
 		return nil, err
 	}
-	want, err := conf.Render()
+	return each([]string{templates.PodConflistPath, templates.CNIConflistPath}, func(name string) (string, error) {
+		// Only hosts of the first release have the second directory, and their unit hides the first until it is replaced.
+		if _, err := os.Stat(r.Host.Path(path.Dir(name))); errors.Is(err, fs.ErrNotExist) {
+			return "", nil
+		}
+		if written, err := WriteConflist(r.Host, name, *conf); !written {
+			return "", err
+		}
+		return name, nil
+	})
+}
+
+// WriteConflist updates muster's part of a CNI configuration, and keeps the plugins that others have chained to it.
+func WriteConflist(h *host.Host, name string, conf templates.CNIConflist) (written bool, err error) {
+	own, err := conf.Render()
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	have, err := os.ReadFile(r.Host.Path(templates.CNIConflistPath))
-	if err == nil && bytes.Equal(have, want) {
-		return nil, nil
-	}
+	have, err := os.ReadFile(h.Path(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return false, err
 	}
-	if err := r.Host.WriteFile(templates.CNIConflistPath, 0o644, "", bytes.NewReader(want)); err != nil {
-		return nil, fmt.Errorf("write %s: %w", templates.CNIConflistPath, err)
+	want, err := conflist.Merge(have, own)
+	if err != nil || bytes.Equal(have, want) {
+		return false, err
 	}
-	return []string{templates.CNIConflistPath}, nil
+	if err := h.WriteFile(name, 0o644, "", bytes.NewReader(want)); err != nil {
+		return false, fmt.Errorf("write %s: %w", name, err)
+	}
+	return true, nil
 }
 
 // bridge repairs the pods' bridge. The plugin creates it for the first pod, and

@@ -335,6 +335,7 @@ func newTestNode(t *testing.T) *testNode {
 		h.write("/proc/sys/"+strings.ReplaceAll(s.Key, ".", "/"), s.Value+"\n")
 	}
 	h.write("/run/flannel/subnet.env", "FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.1.1/24\nFLANNEL_MTU=1450\n")
+	h.write("/etc/cni/net.d/.keep", "")
 	h.write("/run/netns/cni-1", "")
 	cached, err := os.ReadFile("testdata/attachment.json")
 	if err != nil {

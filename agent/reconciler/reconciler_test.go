@@ -74,7 +74,7 @@ func TestMakesWhatANodeNeeds(t *testing.T) {
 				t.Errorf("no %q in\n%s", want, state)
 			}
 		}
-		if conf := h.read("/etc/muster/cni/10-muster.conflist"); !strings.Contains(conf, `"subnet": "10.244.1.0/24"`) {
+		if conf := h.read("/etc/cni/net.d/10-muster.conflist"); !strings.Contains(conf, `"subnet": "10.244.1.0/24"`) {
 			t.Errorf("CNI configuration: %s", conf)
 		}
 		if r := h.report(); len(r.Errors) != 0 || time.Since(r.Checked) > time.Minute || r.Last == nil {
@@ -159,15 +159,15 @@ func TestRepairs(t *testing.T) {
 		"the tunnel has no address":      editLink("flannel.1", func(l *reconciler.Link) { l.Addresses = nil }),
 		"the tunnel is deleted":          func(h *testNode) { h.kernel.delete("flannel.1") },
 		"forwarding is off":              func(h *testNode) { h.write("/proc/sys/net/ipv4/ip_forward", "0\n") },
-		"the CNI configuration is gone":  func(h *testNode) { _ = os.Remove(filepath.Join(h.root, "/etc/muster/cni/10-muster.conflist")) },
+		"the CNI configuration is gone":  func(h *testNode) { _ = os.Remove(filepath.Join(h.root, "/etc/cni/net.d/10-muster.conflist")) },
 		"the CNI configuration is another": func(h *testNode) {
-			h.write("/etc/muster/cni/10-muster.conflist", "{}")
+			h.write("/etc/cni/net.d/10-muster.conflist", "{}")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			running(t, func(h *testNode) {
 				files := func() string {
-					return h.read("/proc/sys/net/ipv4/ip_forward") + h.read("/etc/muster/cni/10-muster.conflist")
+					return h.read("/proc/sys/net/ipv4/ip_forward") + h.read("/etc/cni/net.d/10-muster.conflist")
 				}
 				before := h.kernel.state() + files()
 				repairs := total(h.report())

@@ -123,7 +123,11 @@ func runc() recipe {
 func cniPlugins() recipe {
 	const module = "github.com/containernetworking/plugins"
 	var programs []program
-	for _, p := range []string{"main/bridge", "main/loopback", "ipam/host-local", "meta/portmap", "meta/bandwidth", "meta/firewall"} {
+	for _, p := range []string{
+		"main/bridge", "main/dummy", "main/host-device", "main/ipvlan", "main/loopback", "main/macvlan", "main/ptp", "main/tap", "main/vlan",
+		"ipam/dhcp", "ipam/host-local", "ipam/static",
+		"meta/bandwidth", "meta/firewall", "meta/portmap", "meta/sbr", "meta/tuning", "meta/vrf",
+	} {
 		programs = append(programs, program{baseName(p), module + "/plugins/" + p})
 	}
 	return recipe{

@@ -52,7 +52,7 @@ func TestNeighbours(t *testing.T) {
 		{"a hardening script runs", everywhere("echo net.ipv4.ip_forward=0 >/etc/sysctl.d/99-cis.conf; sysctl -w net.ipv4.ip_forward=0")},
 		{"links are deleted", everywhere("ip link delete cni0; ip link delete flannel.1 || true")},
 		{"an old cluster's network comes up", func(t *testing.T) {
-			everywhere(`mkdir -p /etc/cni/net.d; echo '{"cniVersion": "1.0.0", "name": "old", "plugins": [{"type": "flannel"}]}' >/etc/cni/net.d/00-old.conflist
+			everywhere(`mkdir -p /etc/cni/net.d; echo '{"cniVersion": "1.0.0", "name": "old", "plugins": [{"type": "flannel"}]}' >/etc/cni/net.d/99-old.conflist
 				ip address add 10.244.77.1/24 dev cni0`)(t)
 			u.kubectl(t, "rollout", "restart", "deployment/hello")
 			u.kubectl(t, "rollout", "status", "deployment/hello", "--timeout=8m")

@@ -70,7 +70,7 @@ func TestHostsAsPeopleHaveThem(t *testing.T) {
 	for _, want := range []string{
 		"cp-1 data error", "cp-1 unit-overrides error", "cp-1 pod-links error", "cp-1 name-servers error",
 		"w-1 data error", "w-1 links error", "w-1 proxies warning", "w-1 sysctl warning",
-		"w-1 networks error", "w-1 ports-between-hosts error",
+		"w-1 cni-config error", "w-1 networks error", "w-1 ports-between-hosts error",
 	} {
 		if !slices.ContainsFunc(found.Findings, func(f preflight.Finding) bool { return fmt.Sprint(f.Host, " ", f.Check, " ", f.Severity) == want }) {
 			t.Errorf("check does not say %q", want)

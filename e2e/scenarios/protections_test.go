@@ -35,7 +35,7 @@ var knownProtections = []protection{
 	},
 	{
 		name: "SELinux", systems: []string{"redhat"}, query: "grep 1 /sys/fs/selinux/enforce", label: seLinuxLabel, inLab: allConfined(seLinuxLabel),
-		holds: `! restorecon -Rnv -e /etc/muster/cni /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system | grep . >&2`,
+		holds: `! restorecon -Rnv /opt/muster /opt/cni /etc/muster /etc/kubernetes /etc/containerd /etc/systemd/system | grep . >&2`,
 	},
 	{
 		name: "ufw", systems: []string{"ubuntu24"}, reload: "ufw reload", inLab: "ufw status verbose | grep 'deny (incoming).*deny (routed)'",

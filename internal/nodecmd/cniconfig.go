@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
-	"github.com/muster-project/muster/host"
-
 	"github.com/muster-project/muster/agent/reconciler"
+	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -23,7 +21,7 @@ import (
 func cniConfig(_ context.Context, args []string, _ io.Reader, _ io.Writer) error {
 	flags := flag.NewFlagSet("cni-config", flag.ContinueOnError)
 	subnetEnv := flags.String("subnet-env", templates.FlannelSubnetEnv, "file that flanneld writes")
-	out := flags.String("out", templates.CNIConflistPath, "CNI configuration to write")
+	out := flags.String("out", templates.PodConflistPath, "CNI configuration to write")
 	underlay := flags.Bool("underlay", false, "pods may have addresses of the machines' network")
 	headroom := flags.Int("headroom", 0, "`bytes` by which the MTU of pods is less than flannel's")
 	if err := flags.Parse(args); err != nil {
@@ -38,10 +36,6 @@ func cniConfig(_ context.Context, args []string, _ io.Reader, _ io.Writer) error
 		return fmt.Errorf("%s: %w", *subnetEnv, err)
 	}
 	conf.Underlay, conf.Headroom = *underlay, *headroom
-	data, err := conf.Render()
-	if err != nil {
-		return err
-	}
-	h := &host.Host{Root: "/", Now: time.Now}
-	return h.WriteFile(*out, 0o644, "", strings.NewReader(string(data)))
+	_, err = reconciler.WriteConflist(&host.Host{Root: "/", Now: time.Now}, *out, conf)
+	return err
 }

@@ -77,6 +77,9 @@ func (p planner) node(h inventory.Host) []plan.Task {
 	if p.c.Network.CNI != inventory.CustomCNI {
 		carried = step.List{step.FlannelPods{Networks: p.c.Network.Pods, Runtime: services.Containerd().Step()}}
 		ports = own(h.Name, "host-ports", step.NoFlannelHostPorts{Programs: iptables(p.c.Network)})
+		for _, name := range p.c.Facts[h.Name].PrecedingCNI() { // twice, as the pod of flannel writes it when it starts
+			carried, ports.Steps = append(carried, step.Absent{Path: name}), append(ports.Steps, step.Absent{Path: name})
+		}
 	}
 	works := own(h.Name, "serves", step.NodeReady{As: p.c.AsKubelet(), Node: h.Name, Condition: "Ready", Version: p.c.Kubernetes, Timeout: timeout})
 	return inOrder(nil,

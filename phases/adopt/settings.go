@@ -30,11 +30,11 @@ func (s subject) usual(program string) map[string][]string {
 	return map[string]map[string][]string{
 		inventory.APIServer: {
 			"authorization-mode": {"Node,RBAC"}, "enable-bootstrap-token-auth": all, "encryption-provider-config": all, "encryption-provider-config-automatic-reload": all,
-			"etcd-servers": local, "kubelet-preferred-address-types": {"InternalIP,ExternalIP,Hostname"},
+			"etcd-servers": local,
 		},
 		inventory.ControllerManager: {
 			"cluster-name": all, "cluster-signing-cert-file": {ca}, "cluster-signing-key-file": {caKey}, "controllers": {"*,bootstrapsigner,tokencleaner"},
-			"leader-elect": {"true"}, "service-account-private-key-file": {templates.PKIDir + "/sa.key"},
+			"leader-elect": {"true"}, "root-ca-file": {ca}, "service-account-private-key-file": {templates.PKIDir + "/sa.key"},
 			"node-cidr-mask-size": all, "node-cidr-mask-size-ipv4": all, "node-cidr-mask-size-ipv6": {"64"},
 		},
 		inventory.Scheduler: {

@@ -6,14 +6,15 @@
 // its directories instead, and its objects are applied.
 //
 // On hosts it owns flanneld.service, muster-reconciler.service,
-// /etc/muster/flannel.json, /etc/muster/reconciler.json, /etc/muster/cni,
-// /opt/cni, /etc/cni/net.d with another network, /var/lib/cni, /run/flannel, /run/muster-cni,
+// /etc/muster/flannel.json, /etc/muster/reconciler.json,
+// its files in /opt/cni and /etc/cni/net.d, /var/lib/cni, /run/flannel, /run/muster-cni,
 // the links of flannel and cni0, and the nftables table muster-pods; with cni: underlay also
 // muster-addresses.service and /etc/muster/underlay.json.
 package cni
 
 import (
 	"net/netip"
+	"path"
 	"slices"
 	"time"
 
@@ -55,17 +56,15 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 }
 
 func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
-	plugins, err := c.Install("cni-plugins", templates.CNIBinDir)
+	plugins, err := plugins(c)
 	if err != nil {
 		return nil, err
 	}
-	network := custom
+	var stage, start step.List // another network runs in pods, which write its configuration and plugins
 	if c.Network.CNI != inventory.CustomCNI {
-		network = flannel
-	}
-	stage, start, err := network(c, h)
-	if err != nil {
-		return nil, err
+		if stage, start, err = flannel(c, h); err != nil {
+			return nil, err
+		}
 	}
 	keep, err := reconciler(c, h)
 	if err != nil {
@@ -102,6 +101,22 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "addresses", Steps: assign, Needs: []plan.ID{run.ID(), controlplane.Ready(c)}})
 	}
 	return tasks, nil
+}
+
+// plugins returns the steps that install the standard plugins, of which other projects have copies of their own.
+func plugins(c phases.Cluster) (step.List, error) {
+	a, err := c.Artifact("cni-plugins")
+	if err != nil {
+		return nil, err
+	}
+	steps, err := c.Install("cni-plugins", templates.CNIBinDir)
+	for i, s := range steps {
+		install, _ := s.(step.Install)
+		used := c.Network.CNI != inventory.CustomCNI && slices.Contains([]string{"bridge", "host-local", "portmap"}, path.Base(install.Path))
+		install.Plugin = step.CNIPlugin{Version: "v" + a.Version, Used: used}
+		steps[i] = install
+	}
+	return steps, err
 }
 
 // flannel returns the steps that upload flannel, and those that run it.
@@ -166,6 +181,6 @@ func reconciler(c phases.Cluster, h inventory.Host) (step.List, error) {
 		phases.PathAndTemplate{Path: phases.Unit(templates.ReconcilerService), Template: templates.ReconcilerUnit{}},
 	)
 	// The unit's sandbox gives it access only to directories that exist when it starts.
-	steps = append(step.List{step.Directory{Path: templates.CNIConfDir, Mode: 0o755}}, steps...)
+	steps = append(step.List{step.Directory{Path: templates.CustomCNIConfDir, Mode: 0o755, Whole: true}}, steps...)
 	return append(steps, services.Reconciler().Step()), err
 }

@@ -5,20 +5,12 @@ package cni
 import (
 	"fmt"
 
-	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes/objects"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/templates"
 )
-
-// custom returns the steps that prepare a host for a network that runs in pods. It writes its
-// configuration and plugins itself.
-func custom(phases.Cluster, inventory.Host) (stage, start step.List, err error) {
-	return step.List{step.Directory{Path: templates.CustomCNIConfDir, Mode: 0o755, Whole: true}}, nil, nil
-}
 
 // applied is the ID of the task that applies the manifests.
 func applied(c phases.Cluster) plan.ID {

@@ -254,7 +254,7 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(programs.Use, kubeconfig, unit, services.ControllerManager().Step()), nil
+	return append(programs.Use, kubeconfig, step.PodCAs{}, unit, services.ControllerManager().Step()), nil
 }
 
 func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {
@@ -303,12 +303,13 @@ func approver() (step.List, error) {
 var obsoleteBindings = []string{"muster:kubelet-bootstrap", "muster:approve-node-client"}
 
 // objects returns the steps that apply the roles that hosts need to join, the runtime
-// classes, and the priorities of requests.
+// classes, the priorities of requests, and cluster-info.
 func objects(c phases.Cluster) (step.List, error) {
 	all := []func() (addons.Addon, error){addons.BootstrapRBAC, addons.FlannelRBAC, addons.ApproverRBAC, addons.BalancerRBAC, addons.RuntimeClasses, addons.FlowControl}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		all = append(all, addons.AddressesRBAC)
 	}
+	all = append(all, func() (addons.Addon, error) { return addons.ClusterInfo(c.API.Endpoint) })
 	var steps step.List
 	for _, addon := range all {
 		a, err := addon()

@@ -88,7 +88,7 @@ var tried = []struct {
 		f.Left = []facts.Data{{Path: "/var/lib/kubelet", Holds: []string{"pki", "pods"}}, {Path: "/etc/kubernetes", Holds: []string{"pki"}}}
 	}, "/var/lib/kubelet holds pki, pods; /etc/kubernetes holds pki"},
 	{"leftovers", worker, func(f *facts.Facts) { f.Left = []facts.Data{{Path: "/var/lib/rancher/k3s", Holds: []string{"server"}}} }, "k3s (/var/lib/rancher/k3s)"},
-	{"cni-config", worker, func(f *facts.Facts) { f.CNI = []string{"/etc/cni/net.d/10-flannel.conflist"} }, "/etc/cni/net.d/10-flannel.conflist"},
+	{"cni-config", worker, func(f *facts.Facts) { f.CustomCNI = []string{"/etc/cni/net.d/10-flannel.conflist"} }, "/etc/cni/net.d/10-flannel.conflist"},
 	{"pod-links", worker, func(f *facts.Facts) {
 		f.Devices, f.Addresses = []string{"cni0", "eth0"}, []string{"10.244.77.1", "192.0.2.1"}
 		f.Links = map[string]string{"10.244.77.1": "cni0", "192.0.2.1": "eth0"}

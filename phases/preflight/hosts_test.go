@@ -46,7 +46,7 @@ func TestFixes(t *testing.T) {
 	f := fit()
 	f.Devices = []string{"cni0", "eth0"}
 	f.Left = []facts.Data{{Path: "/var/lib/kubelet"}, {Path: "/var/lib/etcd"}, {Path: "/var/lib/containerd", Mount: true}, {Path: "/var/lib/k0s"}}
-	f.CNI = []string{"/etc/cni/net.d/10-flannel.conflist"}
+	f.CustomCNI = []string{"/etc/cni/net.d/10-flannel.conflist"}
 	f.DropIns = []facts.DropIn{{Path: "/a.conf", Keys: []string{"ExecStart"}}, {Path: "/b.conf"}}
 	ours := f
 	ours.Cluster = "demo"

@@ -97,12 +97,16 @@ func ebpf(s subject) string {
 // (https://docs.cilium.io/en/stable/operations/system_requirements/).
 const ciliumKernel = "5.10"
 
-// cniFiles returns what containerd would use instead of the cluster's pod network.
+// cniFiles returns what containerd would use instead of the cluster's pod network. On a host of a cluster
+// they are those of its own pods.
 func cniFiles(s subject) []string {
-	if s.inventory.Network.CNI == inventory.CustomCNI {
+	switch {
+	case s.facts.Cluster != "" || !s.host.IsNode():
+		return nil
+	case s.inventory.Network.CNI == inventory.CustomCNI:
 		return s.facts.CustomCNI
 	}
-	return s.facts.CNI
+	return s.facts.PrecedingCNI()
 }
 
 // leftChains returns the chains of other networks and proxies. On a host of this cluster they

@@ -87,7 +87,7 @@ func musterProxier(c phases.Cluster, h inventory.Host) (step.List, error) {
 			Node: h.Name, PodCIDRs: c.Network.Pods, ByBridge: c.Network.CNI == inventory.UnderlayCNI,
 		}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.ProxierService), Template: templates.ProxierUnit{
-			NodeIPs: h.Addresses(), LocalAPIPort: templates.LocalAPIPort, Endpoint: c.API.Endpoint,
+			NodeIPs: h.Addresses(), LocalAPIPort: templates.LocalAPIPort, Endpoint: c.API.Endpoint, Calico: c.Network.CNI == inventory.CustomCNI,
 		}},
 	)
 	if err != nil {

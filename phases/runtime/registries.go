@@ -47,7 +47,7 @@ func registries(c phases.Cluster) (step.Registries, error) {
 	if slices.Contains(addon.Options["mirror"], "true") {
 		all.Hosts = mirrored(c.Registries, all.Hosts, own)
 	}
-	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Config: templates.RegistryHosts{Server: own}})
+	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Own: true, Config: templates.RegistryHosts{Server: own}})
 	return all, nil
 }
 
@@ -71,7 +71,7 @@ func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.Re
 	for _, name := range []string{inventory.AnyRegistry, bundle.Registry} {
 		if !slices.Contains(named(r), name) {
 			one := registry(r, name)
-			one.Optional = true
+			one.Optional, one.Own = true, r.Only != nil
 			all = append(all, one)
 		}
 	}
@@ -92,9 +92,9 @@ func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.Re
 
 // registry returns the directory of one registry, or of all others.
 func registry(r inventory.Registries, name string) step.RegistryHosts {
-	one := step.RegistryHosts{Name: name, CA: r.Server(name).CA.Text}
+	one := step.RegistryHosts{Name: name, CA: r.Server(name).CA.Text, Own: true}
 	if name == inventory.AnyRegistry {
-		one.Name = others
+		one.Name, one.Own = others, r.Only != nil // in the first directory it hides all of the second
 	}
 	mirrors, has := r.Mirrors[name]
 	if !has {
@@ -122,7 +122,7 @@ func login(r inventory.Registries, url, server string) templates.RegistryHost {
 	s := r.Server(server)
 	h := templates.RegistryHost{URL: url, User: s.User, Password: s.Password.Text}
 	if s.CA.Text != "" {
-		h.CA = step.RegistryCA(server)
+		h.CA = step.RegistryHosts{Name: server, Own: true}.CAPath()
 	}
 	return h
 }

@@ -6,7 +6,7 @@
 //
 // On hosts it owns containerd.service, muster-shim.service, /run/muster-shim,
 // /etc/containerd, /var/lib/containerd, /run/containerd, /opt/containerd,
-// /run/runc, /etc/cni, and /etc/sysctl.d/zz-muster.conf and
+// /run/runc, /run/nri, /etc/cni, /etc/crictl.yaml, links in /usr/local/bin, and /etc/sysctl.d/zz-muster.conf and
 // /etc/modules-load.d/muster.conf with what they set.
 package runtime
 
@@ -50,10 +50,11 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+	tools := tools(c)
 	install := plan.Task{
-		Host: h.Name, Phase: p.Name(), Part: "install", Steps: programs.Stage, Needs: []plan.ID{preflight.Task(h.Name)},
+		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
-	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, service), Needs: []plan.ID{install.ID()}}
+	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service), Needs: []plan.ID{install.ID()}}
 	return []plan.Task{install, run}, nil
 }
 
@@ -108,10 +109,8 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	own := c.Shim != inventory.Runc
-	config := templates.ContainerdConfig{SandboxImage: pause.Ref, Runc: !own, SELinux: preflight.Confines(c.Facts[h.Name])}
-	if c.Network.CNI == inventory.CustomCNI {
-		config.CNIConfDir = templates.CustomCNIConfDir
-	}
+	dir, network := cniDirectory(c, h)
+	config := templates.ContainerdConfig{SandboxImage: pause.Ref, Runc: !own, SELinux: preflight.Confines(c.Facts[h.Name]), CNIConfDir: dir}
 	all := []phases.PathAndTemplate{
 		{Path: templates.ContainerdConfigPath, Template: config},
 		{Path: phases.Unit(templates.ContainerdService), Template: containerdUnit(c)},
@@ -127,7 +126,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := append(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries}, files...)
+	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries}, network, files)
 	if own {
 		steps = append(steps, services.Shim().Step())
 	}

@@ -25,6 +25,7 @@ const maxDifference = 16 << 10
 // on a secret.
 func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference string) {
 	var state, text strings.Builder
+	text.WriteString(describeEdits(ctx, h, s))
 	for _, t := range s.Touches() {
 		if t.Kind == TouchPath && !t.Whole {
 			fmt.Fprintln(&state, t.Name, pathState(h, t.Name))
@@ -120,6 +121,9 @@ func (c change) heading() string {
 
 // texts returns the content before or after a change for people, with and without secrets.
 func (c change) texts(content string) (text, masked string) {
+	if reformatted(c.Name) {
+		content = canonicalTOML(content)
+	}
 	// This file has whole manifests in one line of JSON, in which package mask does not find their Secrets.
 	if c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
 		return content, mask.Masked + "\n"

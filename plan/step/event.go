@@ -15,7 +15,7 @@ const (
 	Unknown     State = "unknown" // check only: the current state cannot be read yet
 	Started     State = "started" // is running
 	Waiting     State = "waiting" // waits; Cause has the reason
-	Warning     State = "warning" // continues; Cause has a restart of a unit, or an Event of a node
+	Warning     State = "warning" // continues; Cause has a restart of a unit, an Event of a node, or an edit that is overwritten
 	Failed      State = "failed"
 )
 

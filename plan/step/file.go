@@ -56,6 +56,10 @@ func (f File) Done(_ context.Context, h *host.Host) (bool, error) {
 	if err != nil || !right {
 		return false, err
 	}
+	if reformatted(f.Path) {
+		got, err := readIfExists(h, f.Path)
+		return err == nil && canonicalTOML(got) == canonicalTOML(f.Data), err
+	}
 	info, err := os.Lstat(h.Path(f.Path))
 	if err != nil || info.Size() != int64(len(f.Data)) {
 		return false, err // the size differs, so the content need not be read

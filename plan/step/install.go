@@ -35,6 +35,8 @@ type Install struct {
 	Path string
 	Mode fs.FileMode
 	Blob Blob
+	// Plugin is set for a standard plugin of CNI.
+	Plugin CNIPlugin `json:",omitzero"`
 }
 
 var _ = declare[Install]("install", ReasonPrograms)
@@ -60,7 +62,14 @@ func (i Install) Touches() []Touch { return paths(i.Path) }
 func (i Install) Blobs() []Blob { return []Blob{i.Blob} }
 
 // Done compares content, mode and owner.
-func (i Install) Done(_ context.Context, h *host.Host) (bool, error) {
+func (i Install) Done(ctx context.Context, h *host.Host) (bool, error) {
+	if same, err := i.identical(h); same || err != nil {
+		return same, err
+	}
+	return i.Plugin.yields(ctx, h, i.Path), nil
+}
+
+func (i Install) identical(h *host.Host) (bool, error) {
 	right, err := h.HasAttributes(i.Path, i.Mode, "")
 	if err != nil || !right {
 		return false, err

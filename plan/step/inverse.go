@@ -130,7 +130,7 @@ func (c change) dropsSecret() bool {
 	}
 	before, masked := c.texts(c.before)
 	after := c.after
-	if c.Kind == TargetObject {
+	if c.Kind == TargetObject || reformatted(c.Name) {
 		after, _ = c.texts(c.after)
 	}
 	harmless := make(map[string]bool)

@@ -159,13 +159,18 @@ func (o Object) document(h *host.Host) ([]byte, error) {
 }
 
 func (o Object) apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
+	return o.patch(ctx, h, "&force=true"+query)
+}
+
+// patch is an apply that fails if another client has set one of the fields to another value.
+func (o Object) patch(ctx context.Context, h *host.Host, query string) ([]byte, error) {
 	text, err := o.document(h)
 	if err != nil {
 		return nil, err
 	}
 	return h.API.Call(ctx, o.As, host.Call{
 		Method:      http.MethodPatch,
-		Path:        o.url("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + "&force=true" + query),
+		Path:        o.url("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + query),
 		ContentType: "application/apply-patch+yaml",
 		Body:        text,
 	})

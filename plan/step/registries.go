@@ -57,13 +57,13 @@ func (r Registries) changes(ctx context.Context, h *host.Host) ([]change, error)
 			steps = append(steps, f)
 		}
 	}
-	for _, name := range unwanted {
-		entries, err := os.ReadDir(h.Path(registryFile(name, "")))
+	for _, dir := range unwanted {
+		entries, err := os.ReadDir(h.Path(dir))
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {
-			steps = append(steps, Absent{Path: registryFile(name, e.Name())})
+			steps = append(steps, Absent{Path: path.Join(dir, e.Name())})
 		}
 	}
 	return allChanges(ctx, h, steps)
@@ -73,17 +73,29 @@ func (r Registries) changes(ctx context.Context, h *host.Host) ([]change, error)
 type RegistryHosts struct {
 	Name   string // as in images, or _default
 	Config templates.RegistryHosts
-	CA     string `json:",omitempty"` // of the registry's own certificate, PEM; see RegistryCA
+	CA     string `json:",omitempty"` // of the registry's own certificate, PEM; see CAPath
 	// Optional leaves the directory as it is if an administrator has written it.
 	Optional bool `json:",omitempty"`
+	// Own is set for a directory in templates.OwnRegistryHosts.
+	Own bool `json:",omitempty"`
 }
+
+func (r RegistryHosts) file(name string) string {
+	if r.Own {
+		return path.Join(templates.OwnRegistryHosts, r.Name, name)
+	}
+	return registryFile(r.Name, name)
+}
+
+// CAPath returns the path of the file with CA.
+func (r RegistryHosts) CAPath() string { return r.file(registryCA) }
 
 const (
 	registryConfig = "hosts.toml"
 	registryCA     = "ca.pem"
 )
 
-// RegistryCA returns the path of the file with RegistryHosts.CA.
+// RegistryCA returns the path of the file with RegistryHosts.CA, unless Own is set.
 func RegistryCA(name string) string { return registryFile(name, registryCA) }
 
 func registryFile(name, file string) string {
@@ -96,9 +108,9 @@ func (Registries) String() string { return "how containerd reaches registries" }
 func (r Registries) Touches() []Touch {
 	var names []string
 	for _, one := range r.Hosts {
-		names = append(names, registryFile(one.Name, registryConfig))
+		names = append(names, one.file(registryConfig))
 		if one.CA != "" {
-			names = append(names, RegistryCA(one.Name))
+			names = append(names, one.CAPath())
 		}
 	}
 	return paths(names...)
@@ -116,9 +128,9 @@ func (r Registries) files(h *host.Host) ([]File, error) {
 			return nil, fmt.Errorf("registry %s: %w", one.Name, err)
 		}
 		if one.CA != "" {
-			all = append(all, File{Path: RegistryCA(one.Name), Mode: 0o644, Data: one.CA})
+			all = append(all, File{Path: one.CAPath(), Mode: 0o644, Data: one.CA})
 		}
-		all = append(all, File{Path: registryFile(one.Name, registryConfig), Mode: 0o600, Data: string(text)})
+		all = append(all, File{Path: one.file(registryConfig), Mode: 0o600, Data: string(text)})
 	}
 	return all, nil
 }
@@ -182,25 +194,27 @@ func (r Registries) Do(ctx context.Context, h *host.Host) error {
 		}
 	}
 	old, err := r.unwanted(h)
-	for _, name := range old {
-		err = errors.Join(err, os.RemoveAll(h.Path(path.Join(templates.ContainerdRegistryHosts, name))))
+	for _, dir := range old {
+		err = errors.Join(err, os.RemoveAll(h.Path(dir)))
+		noteWritten(h, path.Join(dir, registryConfig))
+		noteWritten(h, path.Join(dir, registryCA))
 	}
 	return err
 }
 
-// unwanted returns the directories that Do has written for registries that r does not have.
+// unwanted returns the directories that Do has written and that r does not have.
 func (r Registries) unwanted(h *host.Host) ([]string, error) {
-	configs, err := filepath.Glob(h.Path(registryFile("*", registryConfig)))
-	var names []string
+	configs, err := fs.Glob(os.DirFS(h.Path("/")), "etc/containerd/*certs.d/*/"+registryConfig)
+	var dirs []string
 	for _, config := range configs {
-		name := filepath.Base(filepath.Dir(config))
-		if slices.ContainsFunc(r.Hosts, func(one RegistryHosts) bool { return one.Name == name }) {
+		config = "/" + config
+		if slices.ContainsFunc(r.Hosts, func(one RegistryHosts) bool { return one.file(registryConfig) == config }) {
 			continue
 		}
-		text, errRead := os.ReadFile(config)
+		text, errRead := os.ReadFile(h.Path(config))
 		if err = errors.Join(err, errRead); strings.HasPrefix(string(text), templates.RegistryHeader) {
-			names = append(names, name)
+			dirs = append(dirs, path.Dir(config))
 		}
 	}
-	return names, err
+	return dirs, err
 }

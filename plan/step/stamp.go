@@ -39,7 +39,7 @@ func (u Unit) stamp(h *host.Host) (string, error) {
 // inputSum returns the hash of what counts of an input.
 func inputSum(h *host.Host, file string) (string, error) {
 	if path.Ext(file) != ".crt" {
-		return h.Sum(file)
+		return contentSum(h, file)
 	}
 	data, err := os.ReadFile(h.Path(file))
 	sum := sha256.Sum256(firstOf(data))

@@ -102,6 +102,9 @@ func (u Unit) startedAfterInputs(_ context.Context, h *host.Host) (bool, error) 
 		return false, err
 	}
 	for _, p := range u.inputs() {
+		if onlyReformatted(h, p, boot) {
+			continue
+		}
 		// A program is a link to the version in use, and another version may be an old file.
 		link, err := os.Lstat(h.Path(p))
 		if err != nil {
