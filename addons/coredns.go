@@ -4,10 +4,15 @@ package addons
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/inventory"
 )
 
 // CoreDNSInput is what the cluster's DNS depends on.
@@ -27,6 +32,20 @@ type CoreDNSInput struct {
 	Replicas int
 	// MemoryMiB is the limit of each; 0 means 170.
 	MemoryMiB int
+	DNS       inventory.DNS
+}
+
+// Zones returns those of DNS, each before its parents: the first forward that matches is used.
+func (in CoreDNSInput) Zones() []string {
+	return slices.SortedFunc(maps.Keys(in.DNS.Zones), func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+}
+
+// DNSChecksum replaces the pods when DNS changes, so that a run ends with the new answers. It is empty without settings.
+func (in CoreDNSInput) DNSChecksum() string {
+	if len(in.DNS.Upstream)+len(in.DNS.Zones)+len(in.DNS.Hosts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, in.DNS)))
 }
 
 // CoreDNS is the cluster's DNS: names of Services (A, AAAA, SRV, headless) and

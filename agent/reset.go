@@ -49,7 +49,7 @@ type resetter struct {
 	entries []Entry
 }
 
-func (r resetter) StopUnits(ctx context.Context) error { return r.stopUnits(ctx, r.entries) }
+func (r resetter) StopUnits(ctx context.Context) error { return r.stopUnits(ctx, r.entries, false) }
 
 func (r resetter) EndProcesses(ctx context.Context, groups []string) error {
 	if !startedUnits(r.entries) {
@@ -69,7 +69,7 @@ func (r resetter) Unmount(ctx context.Context, below []string) error {
 	if !startedUnits(r.entries) {
 		return nil
 	}
-	return r.unmount(ctx, below, adopted(r.entries))
+	return errors.Join(r.unmount(ctx, below, adopted(r.entries)), r.stopUnits(ctx, r.entries, true))
 }
 
 func (r resetter) RemoveNetwork(ctx context.Context, s step.RemoveNetwork) error {
@@ -144,10 +144,11 @@ func (a *Agent) restoreProtections(ctx context.Context, entries []Entry) error {
 	return errors.Join(errs...)
 }
 
-func (a *Agent) stopUnits(ctx context.Context, entries []Entry) error {
+// stopUnits stops the services, or the mounts of their data. A host that is only stopped keeps these.
+func (a *Agent) stopUnits(ctx context.Context, entries []Entry, mounts bool) error {
 	var errs []error
 	for _, e := range slices.Backward(entries) {
-		if e.Before != nil && e.Before.Kind == step.TouchUnit {
+		if e.Before != nil && e.Before.Kind == step.TouchUnit && strings.HasSuffix(e.Before.Name, ".mount") == mounts {
 			errs = append(errs, a.Host.Units.Remove(ctx, e.Before.Name))
 		}
 	}

@@ -121,6 +121,9 @@ func provided(inv inventory.Inventory) []string {
 		add("the API's address", address.String())
 	}
 	add("the API's name", inv.API.Names...)
+	add("tokens of", inv.API.ServiceAccountIssuers...)
+	add("the DNS zone", slices.Sorted(maps.Keys(inv.Settings.DNS.Zones))...)
+	add("the runtime", inv.Runtimes()...)
 	add("logins by", inv.API.OIDC.Issuer)
 	add("mirrors of", slices.Sorted(maps.Keys(inv.Registries.Mirrors))...)
 	for _, server := range inv.Registries.Servers {

@@ -136,6 +136,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	restored := c.phases(g.restored(s, server.Name, member.Name))
+	restored.Certificates.CA = nil // the backup has it
 	inherits := len(g.Recipients) > 0 && len(c.Inventory.Backup.Recipients) == 0 && !s.backsUp()
 	if inherits {
 		restored.BackupRecipients = g.Recipients

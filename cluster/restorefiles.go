@@ -76,6 +76,14 @@ func referredFiles(a *backup.Archive, inv inventory.Inventory) ([]inventory.Text
 	for _, s := range inv.Registries.Servers {
 		all = append(all, inventory.TextFile{Path: s.CA.Path, Text: files.RegistryCAs[s.Name]})
 	}
+	for i, a := range inv.Attachments() {
+		if i >= len(files.Attachments) || files.Attachments[i] < 0 || files.Attachments[i] >= len(files.Contents) {
+			return nil, fmt.Errorf("the backup lacks %s, to which its inventory refers: use another backup, or your own inventory", a.Path)
+		}
+		if !slices.ContainsFunc(all, func(f inventory.TextFile) bool { return f.Path == a.Path }) {
+			all = append(all, inventory.TextFile{Path: a.Path, Text: string(files.Contents[files.Attachments[i]])})
+		}
+	}
 	return slices.DeleteFunc(all, func(f inventory.TextFile) bool { return f.Path == "" || f.Text == "" }), nil
 }
 
@@ -91,7 +99,7 @@ func (c *Cluster) extractReferred(f inventory.TextFile, path string) error {
 		return nil
 	}
 	name := fmt.Sprintf("restored-%.6x", sha256.Sum256([]byte(f.Text)))
-	if err := atomicfile.Write(filepath.Join(dir, name), 0o644, []byte(f.Text)); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, name), 0o600, []byte(f.Text)); err != nil {
 		return err
 	}
 	c.emit(EventAchieved, fmt.Sprintf("wrote %s instead of %s (%v): to use it, write %s there in %s", filepath.Join(dir, name), f.Path, refused, name, path))
@@ -119,7 +127,7 @@ func createBelow(dir string, f inventory.TextFile, reserved string) (created boo
 	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return false, err
 	}
-	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		if has, err := root.ReadFile(name); err == nil && string(has) == f.Text {
 			return false, nil
@@ -150,6 +158,12 @@ func localUses(inv inventory.Inventory) []string {
 		if s.Password.File+s.Password.Variable != "" {
 			all = append(all, "sends "+s.Password.Source()+" to the hosts, as the password of "+s.Name)
 		}
+	}
+	for _, a := range inv.Attachments() {
+		all = append(all, "sends "+a.Path+" to the hosts")
+	}
+	if ca := inv.Certificates.CA; ca != nil {
+		all = append(all, "sends "+ca.KeyFile+" to a control plane without the CA")
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -63,7 +63,9 @@ func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 
 // stage returns the tasks that upload the content of the bundle.
 func (c *Cluster) stage(s State) ([]plan.Task, error) {
-	whole, err := all.Plan(c.phases(s))
+	later := c.phases(s)
+	later.Certificates.CA = nil // backups have it
+	whole, err := all.Plan(later)
 	if err != nil {
 		return nil, err
 	}

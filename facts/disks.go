@@ -30,6 +30,8 @@ type Disk struct {
 	// Link is the first symbolic link on the path, with its target; empty if
 	// there is none.
 	Link string
+	// Source is the directory of the inventory's dataDirs that is mounted on the path; empty if there is none.
+	Source string `json:",omitempty"`
 }
 
 // Flags of statfs(2) (include/linux/statfs.h).
@@ -50,7 +52,7 @@ func (g gatherer) disks() {
 			TotalMiB: int(st.Blocks * block >> 20), FreeMiB: int(st.Bavail * block >> 20),
 			Inodes: int(st.Files), FreeInodes: int(st.Ffree),
 			ReadOnly: st.Flags&readOnly != 0, NoExec: st.Flags&noExec != 0,
-			Link: g.link(p),
+			Link: g.link(p), Source: g.source(p),
 		}
 	}
 }
@@ -76,6 +78,15 @@ func (g gatherer) link(path string) string {
 		if target, err := os.Readlink(g.host.Path(at)); err == nil {
 			return at + " -> " + target
 		}
+	}
+	return ""
+}
+
+// source returns what a unit of muster's mounts on a path. An administrator's unit may have the same name.
+func (g gatherer) source(path string) string {
+	unit := g.read(templates.UnitDir + "/" + templates.BindMount{Where: path}.Unit())
+	if what := assigned(unit, "What"); what == assigned(unit, "AssertPathIsDirectory") {
+		return what
 	}
 	return ""
 }

@@ -31,6 +31,9 @@ func check(r *reader, f file) {
 	checkSettings(r, f)
 	checkIngress(r, f)
 	checkEvents(r, f)
+	checkSetup(r, f)
+	checkDNS(r, f)
+	checkIssuers(r, f)
 }
 
 // require reports a key that the mapping at path must have.

@@ -159,8 +159,14 @@ func ExpandHome(p, home string) string {
 	return p
 }
 
-// in returns the inventory of a file in dir, to which its relative paths refer.
+// in returns the inventory of a file in dir, to which its relative paths refer. It changes attachments and the CA in place.
 func (i Inventory) in(dir string) Inventory {
+	for _, a := range i.Attachments() {
+		a.Path = inDir(dir, a.Path)
+	}
+	if ca := i.Certificates.CA; ca != nil {
+		ca.KeyFile = inDir(dir, ca.KeyFile)
+	}
 	if i.API.OIDC.CA.Path != "" {
 		i.API.OIDC.CA.Path = inDir(dir, i.API.OIDC.CA.Path)
 	}

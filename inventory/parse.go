@@ -198,6 +198,7 @@ type addressText struct {
 
 func (r *reader) file(root *yaml.Node) file {
 	var f file
+	r.attached = make(map[string]string)
 	r.version = versionOf(root)
 	r.mapping(value{"", root}, r.withSettings(&f.inv.Settings, map[string]func(value){
 		"apiVersion": r.apiVersion,
@@ -296,6 +297,8 @@ func (r *reader) api(v value, vip *[]addressText) API {
 		"audit":       func(v value) { a.Audit = r.audit(v) },
 		"events":      r.choice(&a.Events, "a place for Events", SharedEvents, SeparateEvents),
 		"names":       func(v value) { a.Names = r.namesOrAddresses(v) },
+
+		"serviceAccountIssuers": func(v value) { a.ServiceAccountIssuers = r.tokenIssuers(v) },
 	})
 	for _, address := range *vip {
 		a.VIP = append(a.VIP, address.Addr)
@@ -305,13 +308,16 @@ func (r *reader) api(v value, vip *[]addressText) API {
 
 func (r *reader) certificates(v value) Certificates {
 	var c Certificates
-	r.mapping(v, map[string]func(value){"validity": func(v value) { c.Validity = r.validity(v) }})
+	r.mapping(v, map[string]func(value){
+		"validity": func(v value) { c.Validity = r.validity(v) },
+		"ca":       func(v value) { c.CA = r.ca(v) },
+	})
 	return c
 }
 
 func (r *reader) host(v value) hostText {
 	h := hostText{path: v.path}
-	r.mapping(v, map[string]func(value){
+	r.mapping(v, r.withSetup(&h.Setup, map[string]func(value){
 		"name":    func(v value) { h.Name = r.nodeName(v) },
 		"address": func(v value) { h.addresses = r.hostAddresses(v) },
 		"roles":   func(v value) { r.list(v, func(v value) { h.Roles = r.role(v, h.Roles) }) },
@@ -324,7 +330,7 @@ func (r *reader) host(v value) hostText {
 		"sysctl":  func(v value) { h.Sysctl = r.sysctl(v) },
 		"kubelet": func(v value) { h.Kubelet = r.kubelet(v) },
 		"ssh":     func(v value) { h.ssh = r.ssh(v, oneHost) },
-	})
+	}))
 	if len(h.addresses) > 0 {
 		h.Address = h.addresses[0].Addr
 	}

@@ -43,6 +43,7 @@ type reader struct {
 	// disabled are the add-ons with `enabled: false`.
 	disabled []Addon
 	fields   map[string]map[string]any // see known
+	attached map[string]string         // content of attachments, by path
 }
 
 // fault records a fault at the line of the path, or of the nearest path above it

@@ -29,6 +29,10 @@ type Settings struct {
 	Arguments map[string]map[string]string
 	// CloudProvider is External if a cloud controller manager initializes nodes, and empty otherwise.
 	CloudProvider string
+	// ExposeMetrics is set if scheduler, controller manager, etcd and the service proxy serve their metrics to other hosts.
+	ExposeMetrics bool
+	DNS           DNS
+	Setup         Setup // of all hosts; see SetupOf
 }
 
 // normalSettings are Settings in the normal form of the file.
@@ -39,6 +43,9 @@ type normalSettings struct {
 	Scheduler     map[string]any               `yaml:"scheduler,omitempty"`
 	Arguments     map[string]map[string]string `yaml:"arguments,omitempty"`
 	CloudProvider string                       `yaml:"cloudProvider,omitempty"`
+	ExposeMetrics bool                         `yaml:"exposeMetrics,omitempty"`
+	DNS           DNS                          `yaml:"dns,omitempty"`
+	Setup         Setup                        `yaml:",inline"`
 }
 
 // withSettings adds the keys of Settings to the others at the top of the file.
@@ -50,8 +57,10 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"scheduler":     func(v value) { s.Scheduler = r.configuration(v, fields.Scheduler, ownSchedulerFields()) },
 		"arguments":     func(v value) { s.Arguments = r.arguments(v) },
 		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
+		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
+		"dns":           func(v value) { s.DNS = r.dns(v) },
 	})
-	return top
+	return r.withSetup(&s.Setup, top)
 }
 
 // External is the only value of Settings.CloudProvider.

@@ -143,6 +143,8 @@ type API struct {
 	Audit TextFile
 	// Events is SharedEvents, SeparateEvents, or empty if it follows the size: see Inventory.OwnEvents.
 	Events string
+	// ServiceAccountIssuers are accepted in the tokens of service accounts, beside the default one. New tokens have the first.
+	ServiceAccountIssuers []string
 }
 
 // Certificates configures the certificates of hosts.
@@ -150,6 +152,7 @@ type Certificates struct {
 	// Validity is for how long a certificate is valid, in whole seconds: 10 minutes to a
 	// year. Those of CAs and of people are not concerned.
 	Validity time.Duration
+	CA       *CA // nil: muster creates one
 }
 
 // Values of API.Audit.Path that are no file.
@@ -190,6 +193,7 @@ type Host struct {
 	// Sysctl and Kubelet are like those of Settings, which they precede.
 	Sysctl  map[string]string
 	Kubelet map[string]any
+	Setup   Setup // see Settings.SetupOf
 	SSH     SSH
 }
 

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// The types below define the normal form. YAML tags are used in this file only.
+// The types below define the normal form.
 type normalFile struct {
 	APIVersion string `yaml:"apiVersion"`
 	Cluster    string `yaml:"cluster"`
@@ -71,6 +71,7 @@ type normalAPI struct {
 	OIDC        *normalOIDC  `yaml:"oidc,omitempty"`
 	Audit       string       `yaml:"audit,omitempty"`
 	Events      string       `yaml:"events,omitempty"`
+	Issuers     []string     `yaml:"serviceAccountIssuers,omitempty"`
 }
 
 type normalProxy struct {
@@ -104,6 +105,7 @@ type normalCopy struct {
 
 type normalCertificates struct {
 	Validity string `yaml:"validity"`
+	CA       *CA    `yaml:"ca,omitempty"`
 }
 
 type normalPodSecurity struct {
@@ -122,6 +124,7 @@ type normalHost struct {
 	Taints  []normalTaint     `yaml:"taints,omitempty"`
 	Sysctl  map[string]string `yaml:"sysctl,omitempty"`
 	Kubelet map[string]any    `yaml:"kubelet,omitempty"`
+	Setup   Setup             `yaml:",inline"`
 	SSH     normalSSH         `yaml:"ssh"`
 }
 
@@ -182,7 +185,7 @@ func (i Inventory) normal() normalFile {
 		Backup: normalBackup{Every: i.Backup.Every.String(), Keep: i.Backup.Keep, Recipients: i.Backup.Recipients},
 
 		PodEvictionTimeout: i.PodEvictionTimeout.String(), PodSecurity: normalPodSecurity(i.PodSecurity),
-		Certificates: normalCertificates{i.Certificates.Validity.String()}, LoadBalancer: i.LoadBalancer.normal(), Addons: normalAddons(i.Addons),
+		Certificates: normalCertificates{i.Certificates.Validity.String(), i.Certificates.CA}, LoadBalancer: i.LoadBalancer.normal(), Addons: normalAddons(i.Addons),
 		Settings: normalSettings(i.Settings),
 	}
 	if i.Standby.Primary != "" {
@@ -192,7 +195,7 @@ func (i Inventory) normal() normalFile {
 		f.Backup.Copies = append(f.Backup.Copies, normalCopy(c))
 	}
 	for _, h := range i.Hosts {
-		n := normalHost{Name: h.Name, Address: h.Addresses(), Roles: h.Roles, Region: h.Region, Zone: h.Zone, Rack: h.Rack, Names: h.Names, Labels: h.Labels, Sysctl: h.Sysctl, Kubelet: h.Kubelet, SSH: *normal(&h.SSH)}
+		n := normalHost{Name: h.Name, Address: h.Addresses(), Roles: h.Roles, Region: h.Region, Zone: h.Zone, Rack: h.Rack, Names: h.Names, Labels: h.Labels, Sysctl: h.Sysctl, Kubelet: h.Kubelet, Setup: h.Setup, SSH: *normal(&h.SSH)}
 		for _, t := range h.Taints {
 			n.Taints = append(n.Taints, normalTaint(t))
 		}
@@ -217,7 +220,7 @@ func (n Network) normal() normalNetwork {
 }
 
 func (a API) normal() normalAPI {
-	return normalAPI{Endpoint: a.Endpoint, VIP: a.VIP, Names: a.Names, ExternalIPs: a.ExternalIPs, OIDC: a.OIDC.normal(), Audit: a.Audit.Path, Events: a.Events}
+	return normalAPI{Endpoint: a.Endpoint, VIP: a.VIP, Names: a.Names, ExternalIPs: a.ExternalIPs, OIDC: a.OIDC.normal(), Audit: a.Audit.Path, Events: a.Events, Issuers: a.ServiceAccountIssuers}
 }
 
 func texts[T fmt.Stringer](values []T) []string {

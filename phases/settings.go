@@ -3,7 +3,9 @@
 package phases
 
 import (
+	"encoding/pem"
 	"path"
+	"strings"
 
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
@@ -28,4 +30,20 @@ func (p Programs) Argv(name string, args ...string) []string {
 		}
 	}
 	return nil
+}
+
+// OwnCA returns the certificate of the inventory's CA, and those above it, in PEM. Only the first
+// identifies clients: the others have signed for more than this cluster.
+func (c Cluster) OwnCA() (cert, chain string) {
+	if c.Certificates.CA == nil {
+		return "", ""
+	}
+	for block, rest := pem.Decode([]byte(strings.TrimPrefix(c.Certificates.CA.Certificate.Text, "\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
+		if text := string(pem.EncodeToMemory(block)); cert == "" {
+			cert = text
+		} else {
+			chain += text
+		}
+	}
+	return cert, chain
 }

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -85,6 +86,12 @@ func NewBridge(formerCert, formerKey, newCert []byte, now time.Time) ([]byte, er
 	}
 	if err := validNow(former, now); err != nil {
 		return nil, fmt.Errorf("sign a new CA: the former one: %w", err)
+	}
+	if former.MaxPathLenZero {
+		return nil, errors.New("sign a new CA: the former one has pathlen:0: renew its certificate with the same key and pathlen:1, and apply that first")
+	}
+	if samePublic(former.PublicKey, next.PublicKey) {
+		return nil, errors.New("the new CA has the key of the former one: write another into the inventory's certificates.ca, or remove that entry")
 	}
 	template, err := template(now, min(former.NotAfter.Sub(now), next.NotAfter.Sub(now)))
 	if err != nil {

@@ -3,6 +3,7 @@
 package pki
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -125,6 +126,9 @@ func Sign(caCertPEM, caKeyPEM, csrPEM []byte, allowed Request, now time.Time) ([
 	der, err := x509.CreateCertificate(rand.Reader, leaf, ca, csr.PublicKey, caKey)
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate %s by %s: %w", allowed.Name, allowed.CA, err)
+	}
+	if allowed.Name == APIServer(nil, nil).Name && !bytes.Equal(ca.RawIssuer, ca.RawSubject) {
+		chain = append(chain, ca) // for clients that only have the root above it
 	}
 	signed := pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})
 	for _, other := range chain {

@@ -162,7 +162,7 @@ func Shim() Service {
 func Containerd() Service {
 	return Service{
 		Unit: templates.ContainerdService, Roles: nodes(),
-		Inputs: []string{templates.ContainerdConfigPath, program("containerd")},
+		Inputs: []string{templates.ContainerdConfigPath, program("containerd"), templates.InventoryDropInPath},
 		Leaves: []string{"/var/lib/containerd", "/run/containerd", "/opt/containerd", "/run/runc", "/run/nri", "/etc/cni"},
 		Kernel: Kernel{
 			Groups: []string{"system.slice/" + templates.ContainerdService},

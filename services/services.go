@@ -88,6 +88,11 @@ func Of(inv inventory.Inventory) []Service {
 	all := slices.DeleteFunc(All(), func(s Service) bool { return s.Wanted != nil && !s.Wanted(inv) })
 	for i := range all {
 		all[i].Ports = slices.DeleteFunc(all[i].Ports, func(p Port) bool { return p.Wanted != nil && !p.Wanted(inv) })
+		for k, p := range all[i].Ports {
+			if p.For == "metrics" && inv.Settings.ExposeMetrics {
+				all[i].Ports[k].From = nodes() // whose addresses pods have outside their network
+			}
+		}
 	}
 	return all
 }

@@ -29,6 +29,8 @@ type APIServerUnit struct {
 	ServiceCIDRs []netip.Prefix
 	// Domain is the cluster's DNS domain, such as cluster.local.
 	Domain string
+	// Issuers precede ServiceAccountIssuer, unless it is among them. New tokens have the first.
+	Issuers []string
 	// ExternalIPs allows Services with external addresses.
 	ExternalIPs bool
 	// PodEvictionTimeout is how long pods stay on a node that is unreachable or not ready,
@@ -88,7 +90,17 @@ func (u APIServerUnit) Render() ([]byte, error) {
 // Args returns all arguments of the program.
 func (u APIServerUnit) Args() []string {
 	u.Port = cmp.Or(u.Port, 6443)
-	return slices.Concat(u.args(), auditArgs(), u.evictionArgs(), u.sizeArgs(), u.Emulate.serverArgs(), u.Extra.Args())
+	return slices.Concat(u.args(), u.issuerArgs(), auditArgs(), u.evictionArgs(), u.sizeArgs(), u.Emulate.serverArgs(), u.Extra.Args())
+}
+
+func (u APIServerUnit) issuerArgs() []string {
+	var args []string
+	for _, issuer := range append(slices.Clip(u.Issuers), ServiceAccountIssuer(u.Domain)) {
+		if arg := "--service-account-issuer=" + issuer; !slices.Contains(args, arg) {
+			args = append(args, arg)
+		}
+	}
+	return args
 }
 
 func (u APIServerUnit) sizeArgs() []string {
@@ -156,7 +168,6 @@ func (u APIServerUnit) args() []string {
 		"--requestheader-group-headers=X-Remote-Group",
 		"--requestheader-username-headers=X-Remote-User",
 		"--secure-port=" + strconv.Itoa(u.Port),
-		"--service-account-issuer=" + ServiceAccountIssuer(u.Domain),
 		"--service-account-key-file=" + inPKI(pki.ServiceAccountPubFile),
 		"--service-account-lookup=true",
 		"--service-account-signing-key-file=" + inPKI(pki.ServiceAccountKeyFile),
@@ -220,6 +231,7 @@ type ControllerManagerUnit struct {
 	// Signer and ServingSigner are the CAs whose files sign the client and the serving
 	// certificates of kubelets; empty are pki.Kubernetes and pki.KubeletServing.
 	Signer, ServingSigner pki.CA
+	ExposeMetrics         bool // on all addresses of the host
 	Extra                 Extra
 }
 
@@ -244,7 +256,7 @@ func (u ControllerManagerUnit) Args() []string {
 		"--allocate-node-cidrs=true",
 		"--authentication-kubeconfig=" + ControllerManagerConf,
 		"--authorization-kubeconfig=" + ControllerManagerConf,
-		"--bind-address=127.0.0.1",
+		"--bind-address=" + metricsHost(u.ExposeMetrics),
 		"--client-ca-file=" + inPKI(ca.CertFile()),
 		"--cluster-cidr=" + joinStringers(u.PodCIDRs),
 		"--cluster-name=" + u.Cluster,
@@ -315,8 +327,9 @@ func (u ControllerManagerUnit) maskArgs() []string {
 
 // SchedulerUnit is kube-scheduler.service.
 type SchedulerUnit struct {
-	Emulate Emulation
-	Extra   Extra
+	Emulate       Emulation
+	Extra         Extra
+	ExposeMetrics bool // on all addresses of the host
 }
 
 // Render returns the unit file.
@@ -324,7 +337,7 @@ func (u SchedulerUnit) Render() ([]byte, error) {
 	return render("kube-scheduler.service.tmpl", newProgram(SchedulerUser, slices.Concat([]string{
 		"--authentication-kubeconfig=" + SchedulerConf,
 		"--authorization-kubeconfig=" + SchedulerConf,
-		"--bind-address=127.0.0.1",
+		"--bind-address=" + metricsHost(u.ExposeMetrics),
 		"--config=" + SchedulerConfigPath,
 		"--tls-min-version=VersionTLS13",
 	}, u.Emulate.Args(), u.Extra.Args())))
@@ -369,3 +382,11 @@ func newProgram(user string, args []string) program {
 }
 
 func inPKI(file string) string { return path.Join(PKIDir, file) }
+
+// metricsHost returns the address at which a program serves its metrics. In Go, 0.0.0.0 is that of both IP families.
+func metricsHost(exposed bool) string {
+	if exposed {
+		return "0.0.0.0"
+	}
+	return "127.0.0.1"
+}

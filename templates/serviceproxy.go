@@ -58,6 +58,8 @@ type ProxierConfig struct {
 	// Mode is that of kube-proxy: nftables, iptables or ipvs. Empty is muster-proxier, which
 	// has one mode.
 	Mode string
+	// ExposeMetrics is set if the port of ProxyMetrics is open on all addresses of the host.
+	ExposeMetrics bool
 }
 
 // ProxyMetrics is the address at which a service proxy of either kind serves its metrics.
@@ -82,7 +84,7 @@ func (c ProxierConfig) Render() ([]byte, error) {
 		StrictARP                                                                                 bool
 	}{
 		Mode: cmp.Or(c.Mode, "ipvs"), Kubeconfig: ProxierConf, NodeName: c.Node, ClusterCIDR: joinStringers(c.PodCIDRs),
-		BindAddress: bind, Healthz: net.JoinHostPort(bind, "10256"), Metrics: ProxyMetrics, Scheduler: "rr", Bridge: bridge,
+		BindAddress: bind, Healthz: net.JoinHostPort(bind, "10256"), Metrics: metricsHost(c.ExposeMetrics) + ":10249", Scheduler: "rr", Bridge: bridge,
 		// In this mode each node has all addresses of Services, and would answer ARP for those of a load balancer.
 		StrictARP: c.Mode == "ipvs",
 	})

@@ -53,11 +53,30 @@ data:
             ttl 30
         }
         prometheus :9153
+{{- with .DNS.Hosts}}
+        hosts /dev/null {
+{{- range $name, $addresses := .}}{{range $addresses}}
+            {{.}} {{$name}}
+{{- end}}{{end}}
+            ttl 30
+            fallthrough
+        }
+{{- end}}
+{{- range .Zones}}
+        forward {{.}}{{range index $.DNS.Zones .}} {{.}}{{end}}
+{{- end}}
+{{- if .DNS.ConfigMap}}
+        import /etc/coredns-custom/*.override
+{{- end}}
+{{- with .DNS.Upstream}}
+        forward .{{range .}} {{.}}{{end}} {
+{{- else}}
         # The pod's resolv.conf is its host's (dnsPolicy Default). On a host that
         # has no resolver, forward would refuse to start without an upstream: the
         # second one is this pod's own discard port, which refuses at once, and
         # is only asked when there is no other.
         forward . /etc/resolv.conf 127.0.0.1:9 {
+{{- end}}
             policy sequential
             max_concurrent 1000
         }
@@ -66,6 +85,10 @@ data:
         reload
         loadbalance
     }
+{{- if .DNS.ConfigMap}}
+    import /etc/coredns-custom/*.server
+  empty: "# CoreDNS logs each reload whose imports match no file."
+{{- end}}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -88,6 +111,9 @@ spec:
     metadata:
       annotations:
         muster/images: {{quote .Checksum}}
+{{- with .DNSChecksum}}
+        muster/dns: {{quote .}}
+{{- end}}
       labels:
         k8s-app: kube-dns
     spec:
@@ -169,7 +195,24 @@ spec:
         - name: config
           mountPath: /etc/coredns
           readOnly: true
+{{- if .DNS.ConfigMap}}
+        - name: custom
+          mountPath: /etc/coredns-custom
+          readOnly: true
+{{- end}}
       volumes:
+{{- with .DNS.ConfigMap}}
+      - name: custom
+        projected:
+          sources:
+          - configMap:
+              name: coredns
+              optional: true
+              items: [{key: empty, path: muster.server}, {key: empty, path: muster.override}]
+          - configMap:
+              name: {{quote .}}
+              optional: true
+{{- end}}
       - name: config
         configMap:
           name: coredns

@@ -33,6 +33,7 @@ const (
 	ReplicaSets         = "/apis/apps/v1/replicasets"
 	RoleBindings        = "/apis/rbac.authorization.k8s.io/v1/rolebindings"
 	Roles               = "/apis/rbac.authorization.k8s.io/v1/roles"
+	RuntimeClasses      = "/apis/node.k8s.io/v1/runtimeclasses"
 	Secrets             = "/api/v1/secrets"
 	ServiceAccounts     = "/api/v1/serviceaccounts"
 	Services            = "/api/v1/services"

@@ -60,7 +60,7 @@ func (r *reading) clusterConfiguration(doc tree) {
 		r.Leave("etcd.external", "muster has etcd on hosts of the cluster: 1, 3 or 5 of them need the role etcd")
 	}
 	if dir := doc.text("etcd", "local", "dataDir"); dir != "" && dir != "/var/lib/etcd" {
-		r.Leave("etcd.local.dataDir", "muster uses /var/lib/etcd: mount another disk there")
+		r.Leave("etcd.local.dataDir", "for a new cluster, write it as dataDirs.etcd")
 	}
 }
 

@@ -63,10 +63,11 @@ const File = ""
 
 // Keys returns the keys of each section by its name, in the order in which they are usually written.
 func Keys() map[string][]Key {
-	all := map[string][]Key{File: append(clusterKeys(), settingsKeys()...)}
-	for _, sections := range []map[string][]Key{networkSections(), accessSections(), dataSections(), hostSections()} {
+	all := map[string][]Key{File: slices.Concat(clusterKeys(), setupKeys("all hosts"), settingsKeys())}
+	for _, sections := range []map[string][]Key{networkSections(), accessSections(), dataSections(), hostSections(), setupSections()} {
 		maps.Copy(all, sections)
 	}
+	all["hosts"] = append(all["hosts"], setupKeys("this host")...)
 	for _, a := range listed() {
 		if len(a.Options) == 0 {
 			continue
@@ -101,6 +102,8 @@ func clusterKeys() []Key {
 		{"podSecurity", section("podSecurity"), "", "Pod Security Standards for namespaces without labels of their own"},
 		{"loadBalancer", section("loadBalancer"), "", "addresses for Services of the type LoadBalancer"},
 		{"addons", addonsValue(), "", "programs that run in the cluster, as a list of names or with their options (addons.md)"},
+		{"dns", section("dns"), "", "what the cluster's DNS answers besides its own names"},
+		{"exposeMetrics", one(Boolean), "false", "scheduler, controller manager, etcd and the service proxy serve their metrics to other hosts"},
 		{"proxy", section("proxy"), "", "web proxy through which containerd pulls images"},
 		{"registries", section("registries"), "", "where images come from"},
 		{"etcd", section("etcd"), "", "database of the cluster"},
@@ -187,6 +190,7 @@ func accessSections() map[string][]Key {
 			{"names", list(one(Text)), "", "more names and addresses for the API server's certificate"},
 			{"externalIPs", one(Boolean), "false", "Services may have externalIPs"},
 			{"oidc", section("api.oidc"), "", "identity provider through which people log in"},
+			{"serviceAccountIssuers", list(one(Text)), "", "URLs for the tokens of service accounts: new ones have the first; the default one stays valid"},
 			{"audit", one(Text), inventory.AuditMetadata, "what is logged of requests: none, metadata, or the file of an audit policy"},
 			{"events", word(inventory.SharedEvents, inventory.SeparateEvents), "", "whether Events have an etcd of their own; default: above 500 hosts"},
 		},
@@ -204,6 +208,11 @@ func accessSections() map[string][]Key {
 		},
 		"certificates": {
 			{"validity", one(Duration), "8760h", "for how long certificates are valid, 10m to 8760h"},
+			{"ca", section("certificates.ca"), "", "a CA of your own for the API and its clients; default: muster creates one"},
+		},
+		"certificates.ca": {
+			{"certificate", one(Text), "", "file with its certificate, and then those above it; required"},
+			{"key", one(Text), "", "file with its key, which is needed until the control planes have it; required"},
 		},
 		"arguments": arguments,
 	}

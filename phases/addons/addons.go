@@ -59,8 +59,12 @@ func Missing(inv inventory.Inventory, b phases.Artifacts) error {
 	return fmt.Errorf("the bundle has no %s: run `muster bundle build --addons %s`, or switch it off in the inventory", strings.Join(names, " and no "), strings.Join(names, ","))
 }
 
-// ForJoin updates the add-ons that have a pod on two control planes.
+// ForJoin updates the add-ons that have a pod on two control planes, and creates the RuntimeClasses of new hosts.
 func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
+	if t.Part == derivedPart {
+		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Pruned); return is })
+		return t, len(t.Steps) > 0
+	}
 	return t, j.NewControlPlane && j.Serves(t.Host)
 }
 
@@ -107,7 +111,8 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		}
 		tasks = append(tasks, t)
 	}
-	return tasks, nil
+	derived, err := p.derived(c)
+	return append(tasks, derived), err
 }
 
 // needs reports whether a host needs an image of the add-on.

@@ -30,7 +30,7 @@ func (s subject) usual(program string) map[string][]string {
 	return map[string]map[string][]string{
 		inventory.APIServer: {
 			"authorization-mode": {"Node,RBAC"}, "enable-bootstrap-token-auth": all, "encryption-provider-config": all, "encryption-provider-config-automatic-reload": all,
-			"etcd-servers": local,
+			"etcd-servers": local, "service-account-issuer": s.c.API.ServiceAccountIssuers,
 		},
 		inventory.ControllerManager: {
 			"cluster-name": all, "cluster-signing-cert-file": {ca}, "cluster-signing-key-file": {caKey}, "controllers": {"*,bootstrapsigner,tokencleaner"},
@@ -61,7 +61,7 @@ func (s subject) usual(program string) map[string][]string {
 func fixed() map[string]string {
 	return map[string]string{
 		"service-cluster-ip-range": "network: {services: [%s]}", "cluster-cidr": "network: {pods: [%s]}", "advertise-address": "address: %s",
-		"service-account-issuer": "", "secure-port": "", "etcd-servers": "", "etcd-prefix": "", "data-dir": "", "wal-dir": "", "root-dir": "", "cert-dir": "", "config": "",
+		"service-account-issuer": "api: {serviceAccountIssuers: [%s]}", "secure-port": "", "etcd-servers": "", "etcd-prefix": "", "data-dir": "", "wal-dir": "", "root-dir": "", "cert-dir": "", "config": "",
 		"client-ca-file": "", "etcd-cafile": "", "requestheader-client-ca-file": "", "service-account-key-file": "", "service-account-signing-key-file": "", "tls-cert-file": "",
 		"node-cidr-mask-size-ipv6": "", "emulated-version": "",
 	}

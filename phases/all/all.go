@@ -3,11 +3,11 @@
 package all
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/muster-project/muster/inventory"
-
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/backup"
@@ -50,6 +50,9 @@ func Phases() []phases.Phase {
 
 // Plan is the whole install.
 func Plan(c phases.Cluster) (plan.Plan, error) {
+	if err := checkAttachments(c.Inventory); err != nil {
+		return plan.Plan{}, err
+	}
 	p := plan.Plan{Cluster: c.Cluster()}
 	for _, phase := range Phases() {
 		tasks, err := phase.Plan(c)
@@ -58,8 +61,8 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		}
 		p.Tasks = append(p.Tasks, tasks...)
 	}
-	p = settingsFirst(withLanes(c, p))
-	return p, p.Check()
+	p = settingsFirst(c, withLanes(c, p))
+	return p, cmp.Or(checkFiles(c, p), p.Check())
 }
 
 // Join restricts a plan to what some hosts need to become part of the cluster: their own tasks, those

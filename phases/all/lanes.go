@@ -12,7 +12,9 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/renewal"
+	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/phases/secrets"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -50,10 +52,14 @@ func withLanes(c phases.Cluster, p plan.Plan) plan.Plan {
 }
 
 // settingsFirst has no service of a host restarted before all programs there have accepted their settings.
-func settingsFirst(p plan.Plan) plan.Plan {
+// A new host has none, and does not wait for the upload of containerd.
+func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 	checks := make(map[string][]plan.ID)
 	for _, t := range p.Tasks {
-		if slices.ContainsFunc(t.Steps, func(s step.Step) bool { _, is := s.(step.Accepted); return is }) {
+		if t.Phase == (runtime.Phase{}).Name() && len(c.Facts[t.Host].Installed) == 0 {
+			continue
+		}
+		if slices.ContainsFunc(t.Steps, step.Checks.Of) {
 			checks[t.Host] = append(checks[t.Host], t.ID())
 		}
 	}
@@ -76,6 +82,8 @@ func laneOf(c phases.Cluster, t plan.Task) plan.Lane {
 	case !slices.ContainsFunc(t.Steps, concernsServices), runsInPods(t), t.Phase == secrets.Phase{}.Name(): // which are about the whole cluster
 		return ""
 	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(): // nothing uses their services all the time
+		return ""
+	case t.Phase == preflight.Phase{}.Name(): // its mounts precede all services
 		return ""
 	case t.Phase == etcd.Phase{}.Name():
 		if !c.Facts[h.Name].Member && !down {

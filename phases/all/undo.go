@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/etcd"
@@ -55,7 +56,7 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 			continue
 		}
 		api.Steps = append(api.Steps, step.Revert{Runs: runs, Target: t})
-		if m := workload.FindStringSubmatch(t.Name); m != nil {
+		if m := workload.FindStringSubmatch(t.Name); m != nil && !strings.HasPrefix(m[3], addons.TargetPrefix) { // which the undo may delete
 			rollouts = append(rollouts, step.Rollout{As: c.AsAdmin(), Namespace: m[1], DaemonSet: m[2] == "daemonsets", Name: m[3], Min: 1, Timeout: rollingTimeout})
 		}
 	}

@@ -56,6 +56,9 @@ type InventoryFiles struct {
 	Manifests []string `json:"manifests,omitempty"`
 	// RegistryCAs are by the name of the registry.
 	RegistryCAs map[string]string `json:"registryCAs,omitempty"`
+	// Attachments has an index of Contents for each of inventory.Inventory.Attachments.
+	Attachments []int    `json:"attachments,omitempty"`
+	Contents    [][]byte `json:"contents,omitempty"`
 }
 
 // inventoryFiles returns what the inventory refers to.
@@ -68,6 +71,13 @@ func inventoryFiles(inv inventory.Inventory) InventoryFiles {
 		if s.CA.Text != "" {
 			files.RegistryCAs[s.Name] = s.CA.Text
 		}
+	}
+	index := make(map[string]int)
+	for _, a := range inv.Attachments() {
+		if _, known := index[a.Text]; !known {
+			index[a.Text], files.Contents = len(files.Contents), append(files.Contents, []byte(a.Text))
+		}
+		files.Attachments = append(files.Attachments, index[a.Text])
 	}
 	return files
 }

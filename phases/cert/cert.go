@@ -45,6 +45,10 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 // makes each host's certificates.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	source := p.authorities(c)
+	var err error
+	if source.Steps, err = withOwnCA(c, source.Steps); err != nil {
+		return nil, err
+	}
 	tasks := []plan.Task{source}
 	for _, h := range c.Hosts {
 		steps, err := leaves(c, h)
@@ -150,14 +154,15 @@ func leaves(c phases.Cluster, h inventory.Host) (step.List, error) {
 	return steps, nil
 }
 
-func controlPlane(c phases.Cluster, h inventory.Host) (step.List, error) {
+// apiServer returns the request for the certificate that the API server of a host presents.
+func apiServer(c phases.Cluster, h inventory.Host) (pki.Request, error) {
 	ips, err := c.ServiceIP(1)
 	if err != nil {
-		return nil, err
+		return pki.Request{}, err
 	}
 	endpoint, err := endpointHost(c)
 	if err != nil {
-		return nil, err
+		return pki.Request{}, err
 	}
 	names := append(pki.APIServerNames(c.Network.Domain), h.Name)
 	ips = append(append(ips, h.Addresses()...), c.API.VIP...)
@@ -168,9 +173,17 @@ func controlPlane(c phases.Cluster, h inventory.Host) (step.List, error) {
 			names = append(names, extra)
 		}
 	}
+	return pki.APIServer(names, ips), nil
+}
+
+func controlPlane(c phases.Cluster, h inventory.Host) (step.List, error) {
+	serving, err := apiServer(c, h)
+	if err != nil {
+		return nil, err
+	}
 	var steps step.List
 	for _, r := range []pki.Request{
-		pki.APIServer(names, ips), pki.APIServerKubeletClient(), pki.APIServerEtcdClient(), pki.FrontProxyClient(),
+		serving, pki.APIServerKubeletClient(), pki.APIServerEtcdClient(), pki.FrontProxyClient(),
 	} {
 		steps = append(steps, c.Leaf(r, templates.KubeUser))
 	}

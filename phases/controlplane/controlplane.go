@@ -221,7 +221,7 @@ func apiServerUnit(c phases.Cluster, h inventory.Host) templates.APIServerUnit {
 		AdvertiseAddress: h.Address, Port: services.APIPort, EtcdServers: etcd.ClientURLs(c, h),
 		ServiceCIDRs: c.Network.Services, Domain: c.Network.Domain, ExternalIPs: c.API.ExternalIPs,
 		PodEvictionTimeout: c.PodEvictionTimeout, Emulate: c.Emulate, Extra: c.Extra(inventory.APIServer),
-		Nodes: c.Planned(), MemoryMiB: c.Facts[h.Name].MemoryMiB, OwnEvents: c.OwnEvents(),
+		Nodes: c.Planned(), MemoryMiB: c.Facts[h.Name].MemoryMiB, OwnEvents: c.OwnEvents(), Issuers: c.API.ServiceAccountIssuers,
 	}
 }
 
@@ -254,14 +254,15 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(programs.Use, kubeconfig, step.PodCAs{}, unit, services.ControllerManager().Step()), nil
+	_, chain := c.OwnCA()
+	return append(programs.Use, kubeconfig, step.PodCAs{Chain: chain}, unit, services.ControllerManager().Step()), nil
 }
 
 func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {
 	template := templates.ControllerManagerUnit{
 		Cluster: c.Cluster(), PodCIDRs: c.Network.Pods, ServiceCIDRs: c.Network.Services, Alone: alone(c), Nodes: c.Planned(), Emulate: c.Emulate,
 		Signer: c.SigningCA(h.Name, pki.Kubernetes), ServingSigner: c.SigningCA(h.Name, pki.KubeletServing),
-		Extra: c.Extra(inventory.ControllerManager), NodeMaskIPv4: c.Network.NodeMask,
+		Extra: c.Extra(inventory.ControllerManager), NodeMaskIPv4: c.Network.NodeMask, ExposeMetrics: c.Settings.ExposeMetrics,
 	}
 	if c.Certificates.Validity != pki.LeafValidity { // which is the program's default
 		template.Validity = c.Certificates.Validity
@@ -280,7 +281,9 @@ func scheduler(c phases.Cluster) (step.List, error) {
 	}
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.SchedulerConfigPath, Template: templates.SchedulerConfig{Alone: alone(c), Nodes: c.Planned(), Fields: c.Settings.Scheduler}},
-		phases.PathAndTemplate{Path: phases.Unit(templates.SchedulerService), Template: templates.SchedulerUnit{Emulate: c.Emulate, Extra: c.Extra(inventory.Scheduler)}},
+		phases.PathAndTemplate{Path: phases.Unit(templates.SchedulerService), Template: templates.SchedulerUnit{
+			Emulate: c.Emulate, Extra: c.Extra(inventory.Scheduler), ExposeMetrics: c.Settings.ExposeMetrics,
+		}},
 	)
 	if err != nil {
 		return nil, err

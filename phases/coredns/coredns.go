@@ -38,7 +38,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	}
 	addon, err := addons.CoreDNS(addons.CoreDNSInput{
 		Version: artifact.Version, Image: artifact.Ref, Checksum: c.Checksum("coredns"), ClusterIPs: dns, Domain: c.Network.Domain,
-		Replicas: c.Size().DNSReplicas, MemoryMiB: c.Size().DNSMiB,
+		Replicas: c.Size().DNSReplicas, MemoryMiB: c.Size().DNSMiB, DNS: c.Settings.DNS,
 	})
 	if err != nil {
 		return nil, err

@@ -267,8 +267,12 @@ func timings(c phases.Cluster) (heartbeat, election time.Duration) {
 
 func config(c phases.Cluster, h inventory.Host) etcd.Config {
 	heartbeat, election := timings(c)
+	var metrics []string
+	if c.Settings.ExposeMetrics {
+		metrics = []string{etcd.DefaultMetricsURL, "http://" + netip.AddrPortFrom(h.Address, 2381).String()}
+	}
 	return etcd.Config{
-		Heartbeat: heartbeat, Election: election, QuotaBytes: c.EtcdQuota,
+		Heartbeat: heartbeat, Election: election, MetricsURLs: metrics, QuotaBytes: c.EtcdQuota,
 		Name: h.Name, DataDir: templates.EtcdDataDir,
 		ListenPeerURLs: []string{url(h, services.EtcdPeerPort)}, AdvertisePeerURLs: []string{url(h, services.EtcdPeerPort)},
 		ListenClientURLs: []string{url(h, services.EtcdClientPort), loopback(h)}, AdvertiseClientURLs: []string{url(h, services.EtcdClientPort)},

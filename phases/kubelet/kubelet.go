@@ -190,6 +190,9 @@ func announce(c phases.Cluster, h inventory.Host) (step.Object, error) {
 // give itself (the NodeRestriction plugin forbids node-role.kubernetes.io).
 func label(c phases.Cluster, h inventory.Host) (step.Object, error) {
 	labels := h.NodeLabels()
+	for name := range c.Settings.SetupOf(h).Containerd.Runtimes {
+		labels[inventory.RuntimeLabel(name)] = "true"
+	}
 	if c.Size().HoldsEvictions && !h.Has(inventory.Worker) {
 		labels[inventory.UncountedLabel] = ""
 	}

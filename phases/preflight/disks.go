@@ -33,6 +33,9 @@ func rooms(s subject) []room {
 	if s.host.Has(inventory.ControlPlane) && s.inventory.API.Audit.Path != inventory.AuditNone {
 		all = append(all, room{logDir, minDiskAudit})
 	}
+	for _, m := range dataMounts(s.inventory, s.host) { // which are on a disk without facts
+		all = slices.DeleteFunc(all, func(r room) bool { return m.What != "" && r.path == m.Where })
+	}
 	lib := room{"/var/lib", minDiskPods}
 	if s.host.Has(inventory.ControlPlane) && s.inventory.OwnEvents() {
 		lib.min += minDiskEvents

@@ -4,7 +4,7 @@
 // cluster's.
 //
 // On hosts it owns /opt/muster and /etc/muster, its rules in ufw and firewalld, and its
-// module of the SELinux policy.
+// module of the SELinux policy. It also writes the inventory's files, loads its modules and mounts its dataDirs.
 package preflight
 
 import (
@@ -57,7 +57,11 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if f.System.SELinux { // not ConfigDir: the policy has another type for what services write there
 			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.KubernetesDir}})
 		}
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: withEncapsulation(c.Network, steps)})
+		own, err := setup(c, h)
+		if err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(withEncapsulation(c.Network, steps), own...)})
 	}
 	return tasks, nil
 }

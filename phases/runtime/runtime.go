@@ -42,7 +42,11 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := service(c, h)
+	check, config, err := configuration(c, h, programs)
+	if err != nil {
+		return nil, err
+	}
+	service, err := service(c, h, config)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +56,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	}
 	tools := tools(c)
 	install := plan.Task{
-		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage), Needs: []plan.ID{preflight.Task(h.Name)},
+		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
 	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service), Needs: []plan.ID{install.ID()}}
 	return []plan.Task{install, run}, nil
@@ -103,18 +107,13 @@ func containerdUnit(c phases.Cluster) templates.ContainerdUnit {
 	}
 }
 
-func service(c phases.Cluster, h inventory.Host) (step.List, error) {
+func service(c phases.Cluster, h inventory.Host, config step.List) (step.List, error) {
 	pause, err := c.Image("pause")
 	if err != nil {
 		return nil, err
 	}
 	own := c.Shim != inventory.Runc
-	dir, network := cniDirectory(c, h)
-	config := templates.ContainerdConfig{SandboxImage: pause.Ref, Runc: !own, SELinux: preflight.Confines(c.Facts[h.Name]), CNIConfDir: dir}
-	all := []phases.PathAndTemplate{
-		{Path: templates.ContainerdConfigPath, Template: config},
-		{Path: phases.Unit(templates.ContainerdService), Template: containerdUnit(c)},
-	}
+	all := []phases.PathAndTemplate{{Path: phases.Unit(templates.ContainerdService), Template: containerdUnit(c)}}
 	if own {
 		all = append(all, phases.PathAndTemplate{Path: phases.Unit(templates.ShimService), Template: templates.ShimUnit{}})
 	}
@@ -126,7 +125,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries}, network, files)
+	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries}, config, files)
 	if own {
 		steps = append(steps, services.Shim().Step())
 	}

@@ -39,7 +39,7 @@ type Accepted struct {
 	Ends string `json:",omitempty"`
 }
 
-var _ = declare[Accepted]("accepted", inverted)
+var _ = declare[Accepted]("accepted", inverted, Checks)
 
 func (a Accepted) changes(ctx context.Context, h *host.Host) ([]change, error) {
 	return fileChanges(ctx, h, a.note(), nil)
@@ -75,10 +75,6 @@ func (a Accepted) Done(_ context.Context, h *host.Host) (bool, error) {
 
 // Do runs the program.
 func (a Accepted) Do(ctx context.Context, h *host.Host) error {
-	want, err := a.hash()
-	if err != nil {
-		return err
-	}
 	for _, name := range slices.Sorted(maps.Keys(a.Files)) {
 		if err := h.WriteFile(CheckDir+"/"+name, 0o600, "", strings.NewReader(a.Files[name])); err != nil {
 			return err
@@ -86,7 +82,7 @@ func (a Accepted) Do(ctx context.Context, h *host.Host) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	_, err = h.Exec.Run(ctx, nil, a.Argv...)
+	_, err := h.Exec.Run(ctx, nil, a.Argv...)
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s has not checked the settings of the inventory file within %s: %w", a.Name, checkTimeout, err)
@@ -98,6 +94,15 @@ func (a Accepted) Do(ctx context.Context, h *host.Host) error {
 			faults = strings.Replace(faults, a.Ends+", ", "", 1)
 		}
 		return fmt.Errorf("%s does not accept the settings of the inventory file: %s; correct them and run the same command again", a.Name, faults)
+	}
+	return a.record(h)
+}
+
+// record notes that the settings were accepted.
+func (a Accepted) record(h *host.Host) error {
+	want, err := a.hash()
+	if err != nil {
+		return err
 	}
 	return h.WriteFile(a.note(), 0o600, "", strings.NewReader(want))
 }

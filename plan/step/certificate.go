@@ -11,7 +11,7 @@ import (
 	"os"
 
 	"github.com/muster-project/muster/host"
-
+	hidden "github.com/muster-project/muster/internal/secret"
 	"github.com/muster-project/muster/pki"
 )
 
@@ -22,9 +22,29 @@ type Authority struct {
 	CertPath, KeyPath string
 	Owner             string        // of the key
 	Algorithm         pki.Algorithm `json:",omitempty"` // of a new one
+	// Cert and Key are those of the inventory, in PEM, which are used instead of new ones. Key is only set
+	// if the host lacks it.
+	Cert string      `json:",omitempty"`
+	Key  hidden.Text `json:",omitempty"`
 }
 
 var _ = declare[Authority]("authority", ReasonKeys)
+
+func (a Authority) reviewed() Step {
+	a.Key = ""
+	return a
+}
+
+// wanted returns the certificate for a host that has one: a renewal replaces it.
+func (a Authority) wanted(h *host.Host, cert, key []byte) ([]byte, error) {
+	switch same, renewed := pki.CompareCAs(cert, []byte(a.Cert)); {
+	case renewed:
+		return []byte(a.Cert), pki.MatchesCA([]byte(a.Cert), key, a.CA, h.Now())
+	case !same && a.Cert != "":
+		return nil, errors.New("the cluster has another CA than the inventory's certificates.ca: `muster certs rotate-ca` changes to it; or remove that entry")
+	}
+	return cert, nil
+}
 
 func (Authority) readsClock() {}
 
@@ -43,6 +63,9 @@ func (a Authority) Done(_ context.Context, h *host.Host) (bool, error) {
 	if err != nil || pair == nil {
 		return false, err
 	}
+	if cert, err := a.wanted(h, pair[0], pair[1]); !bytes.Equal(cert, pair[0]) {
+		return false, err
+	}
 	if err := pki.MatchesCA(pair[0], pair[1], a.CA, h.Now()); err != nil {
 		return false, fmt.Errorf("%s: %w; muster never replaces a CA by itself", a.CertPath, err)
 	}
@@ -59,8 +82,12 @@ func (a Authority) Do(_ context.Context, h *host.Host) error {
 	}
 	var cert, key []byte
 	if pair != nil {
-		cert, key = pair[0], pair[1]
-	} else if cert, key, err = a.create(h); err != nil {
+		key = pair[1]
+		cert, err = a.wanted(h, pair[0], key)
+	} else {
+		cert, key, err = a.create(h)
+	}
+	if err != nil {
 		return err
 	}
 	if err := h.WriteFile(a.KeyPath, 0o600, a.Owner, bytes.NewReader(key)); err != nil {
@@ -77,6 +104,9 @@ func (a Authority) create(h *host.Host) (cert, key []byte, err error) {
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
+	}
+	if a.Cert != "" {
+		return []byte(a.Cert), []byte(a.Key), pki.MatchesCA([]byte(a.Cert), []byte(a.Key), a.CA, h.Now())
 	}
 	return a.Algorithm.NewCA(a.CA.CommonName(), h.Now(), pki.CAValidity)
 }

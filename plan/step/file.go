@@ -9,11 +9,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/muster-project/muster/host"
-
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/templates"
 )
 
 // File writes a file with the given content, mode and owner. Data is not secret: plans are
@@ -30,6 +31,9 @@ type File struct {
 var _ = declare[File]("file", inverted)
 
 func (f File) reviewed() Step {
+	if f.Path == templates.InventoryFilesPath {
+		f.Data, _, _ = strings.Cut(f.Data, `"contents":`) // in base64, where package mask finds no secret
+	}
 	if !isPublic(f.Mode) {
 		_, f.Data = change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
 	}
@@ -81,6 +85,8 @@ type Directory struct {
 	Mode  fs.FileMode
 	Owner string
 	Whole bool
+	// Keep is set if an existing directory keeps its mode and owner.
+	Keep bool `json:",omitempty"`
 }
 
 var _ = declare[Directory]("directory", inverted)
@@ -113,6 +119,9 @@ func (d Directory) Done(_ context.Context, h *host.Host) (bool, error) {
 	path, err := h.Real(d.Path)
 	if err != nil {
 		return false, err
+	}
+	if d.Keep {
+		return exists(h, path)
 	}
 	return h.HasAttributes(path, d.Mode|fs.ModeDir, d.Owner)
 }

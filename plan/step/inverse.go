@@ -113,6 +113,7 @@ func (c change) obstacle() Reason {
 		switch collection := path.Base(o.Path); {
 		case collection == "secrets":
 			return ReasonKeys
+		case strings.Contains(o.YAML, PrunedLabel):
 		case created && (o.Manager != "" || slices.Contains(keptObjects, collection)):
 			return ReasonData
 		}

@@ -35,6 +35,8 @@ const (
 	Repairs
 	// Unrecorded: it removes the records of runs.
 	Unrecorded
+	// Checks: it refuses wrong settings, so that no service of its host restarts before it.
+	Checks
 )
 
 // Both maps are complete once the package is initialized.

@@ -77,7 +77,8 @@ func (s SharedKey) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
-	if have, err := os.ReadFile(h.Path(s.CertPath)); err == nil && !bytes.Equal(have, cert) {
+	have, err := os.ReadFile(h.Path(s.CertPath))
+	if _, renewed := pki.CompareCAs(have, cert); err == nil && !renewed && !bytes.Equal(have, cert) {
 		return fmt.Errorf("%s is of another cluster than the other control planes' %s: muster never replaces a CA by itself; `muster reset` this host first",
 			s.CertPath, s.CA.CertFile())
 	}

@@ -58,7 +58,7 @@ func (s Sysctl) Do(_ context.Context, h *host.Host) error {
 
 // Module loads a kernel feature, which may be a module or built in. Probe is a file
 // that exists if the kernel has the feature. It may end with ":word": then the file
-// must contain that word.
+// must contain that word. Without a Probe, modprobe is asked.
 type Module struct{ Name, Probe string }
 
 var _ = declare[Module]("module", stays)
@@ -69,7 +69,11 @@ func (m Module) String() string { return "kernel module " + m.Name }
 func (m Module) Touches() []Touch { return nil }
 
 // Done checks the probe, which works for built-in features too.
-func (m Module) Done(_ context.Context, h *host.Host) (bool, error) {
+func (m Module) Done(ctx context.Context, h *host.Host) (bool, error) {
+	if m.Probe == "" {
+		commands, missing := h.Exec.Run(ctx, nil, "modprobe", "--dry-run", "--verbose", m.Name) // Do reports why it fails
+		return missing == nil && len(commands) == 0, ctx.Err()
+	}
 	path, word, _ := strings.Cut(m.Probe, ":")
 	got, err := os.ReadFile(h.Path(path))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"k8s.io/apimachinery/pkg/api/validate/content"
+)
+
+// Containerd is what the file adds to the configuration of the container runtime.
+type Containerd struct {
+	DropIns  []Attachment       `yaml:"dropIns,omitempty"`  // later ones take precedence
+	Runtimes map[string]Runtime `yaml:"runtimes,omitempty"` // by the name of their RuntimeClass
+}
+
+// Runtime is a handler of containerd whose program is on the host. It has one of its fields.
+type Runtime struct {
+	Binary string `yaml:"binary,omitempty"` // path of a program with the command line of runc
+	Type   string `yaml:"type,omitempty"`   // of a shim, such as io.containerd.runsc.v1
+}
+
+// RuntimeLabel returns the label of the nodes that have a runtime. Its value is "true".
+func RuntimeLabel(name string) string { return "runtime.muster/" + name }
+
+var shimType = regexp.MustCompile(`^([a-z0-9-]+\.){2,}v[0-9]+$`)
+
+func (r *reader) containerd(v value) Containerd {
+	c := Containerd{Runtimes: make(map[string]Runtime)}
+	r.mapping(v, map[string]func(value){
+		"dropIns": func(v value) { c.DropIns = r.attachments(v, dropIn) },
+		"runtimes": func(v value) {
+			r.entries(v, "runtimes", "crun: {binary: /usr/bin/crun}", func(name string, v value) { c.Runtimes[name] = r.handler(name, v) })
+		},
+	})
+	c.Runtimes = orNil(c.Runtimes)
+	return c
+}
+
+func (r *reader) handler(name string, v value) Runtime {
+	var h Runtime
+	r.mapping(v, map[string]func(value){
+		"binary": func(v value) { h.Binary = r.lastingPath(v) },
+		"type": func(v value) {
+			if h.Type = r.text(v); h.Type != "" && !shimType.MatchString(h.Type) {
+				r.fault(v.path, "write it as io.containerd.runsc.v1", "invalid shim type %q", h.Type)
+			}
+		},
+	})
+	switch {
+	case len(content.IsDNS1123Label(name)) > 0:
+		r.fault(v.path, "use letters a-z, digits and -", "invalid runtime name %q", name)
+	case slices.Contains([]string{MusterShim, "muster-pod", Runc}, name):
+		r.fault(v.path, "choose another name", "every node has the runtime %s", name)
+	case r.clean(v.path) && (h.Binary == "") == (h.Type == ""):
+		r.fault(v.path, "other settings belong into containerd.dropIns", "a runtime needs exactly one of binary and type")
+	}
+	return h
+}
+
+// table is a TOML table with keys that only containerd knows.
+type table = map[string]any
+
+func parseTOML(text string) (t table, err error) {
+	err = toml.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &t)
+	if at, is := errors.AsType[*toml.DecodeError](err); is {
+		line, _ := at.Position()
+		err = fmt.Errorf("line %d: %w", line, err)
+	}
+	return t, err
+}
+
+// dropIn returns what is wrong with a drop-in. containerd checks its values on the hosts.
+func dropIn(text []byte) (problem, hint string) {
+	t, err := parseTOML(string(text))
+	if err != nil {
+		return "is invalid: " + err.Error(), ""
+	}
+	if t["version"] != int64(3) {
+		return "does not have `version = 3`", "in that version, runtimes are below plugins.\"io.containerd.cri.v1.runtime\""
+	}
+	grpc, _ := t["grpc"].(table)
+	switch {
+	case t["root"] != nil:
+		return "sets root", "write dataDirs: {containerd: ...}"
+	case t["imports"] != nil:
+		return "sets imports", "list each file in containerd.dropIns"
+	case t["state"] != nil, grpc["address"] != nil, strings.Contains(fmt.Sprint(t["disabled_plugins"]), "cri"):
+		return "sets state or grpc.address, or disables CRI", "remove that: the kubelet depends on them"
+	}
+	return "", ""
+}
+
+// TOML returns the runtimes and all drop-ins as one drop-in.
+func (c Containerd) TOML() ([]byte, error) {
+	all := table{"version": 3}
+	for name, r := range c.Runtimes {
+		handler := table{"runtime_type": r.Type}
+		if r.Binary != "" {
+			handler = table{"runtime_type": "io.containerd.runc.v2", "options": table{"BinaryName": r.Binary, "SystemdCgroup": true}}
+		}
+		all = over(all, table{"plugins": table{"io.containerd.cri.v1.runtime": table{"containerd": table{"runtimes": table{name: handler}}}}})
+	}
+	for _, file := range c.DropIns {
+		t, err := parseTOML(file.Text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file.Path, err)
+		}
+		all = over(all, t)
+	}
+	return toml.Marshal(all)
+}
+
+// Program returns the path of the runtime's program, or the name of its shim
+// (containerd, pkg/shim, BinaryName).
+func (r Runtime) Program() string {
+	if parts := strings.Split(r.Type, "."); len(parts) > 1 {
+		return "containerd-shim-" + strings.Join(parts[len(parts)-2:], "-")
+	}
+	return r.Binary
+}
+
+// Runtimes returns the names of the runtimes that the file has for any host, sorted.
+func (i Inventory) Runtimes() []string {
+	names := slices.Collect(maps.Keys(i.Settings.Setup.Containerd.Runtimes))
+	for _, h := range i.Hosts {
+		names = slices.AppendSeq(names, maps.Keys(h.Setup.Containerd.Runtimes))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schema
+
+// setupKeys are those of inventory.Setup.
+func setupKeys(hosts string) []Key {
+	return []Key{
+		{"files", list(section("files")), "", "text files on " + hosts},
+		{"modules", list(one(Text)), "", "kernel modules that are loaded on " + hosts},
+		{"dataDirs", section("dataDirs"), "", "directories for data on " + hosts + "; a host keeps those of its install"},
+		{"containerd", section("containerd"), "", "settings and runtimes of containerd on " + hosts},
+	}
+}
+
+func setupSections() map[string][]Key {
+	return map[string][]Key{
+		"files": {
+			{"path", one(Text), "", "absolute path on the host; required"},
+			{"content", one(Text), "", "its text"},
+			{"from", one(Text), "", "file of the operator's computer with its text, instead of content"},
+			{"mode", one(Single), "0644", "permissions in octal; plans hide a file that not all users can read"},
+		},
+		"dataDirs": {
+			{"etcd", one(Text), "", "is mounted on /var/lib/etcd"},
+			{"containerd", one(Text), "", "is mounted on /var/lib/containerd"},
+		},
+		"containerd": {
+			{"dropIns", list(one(Text)), "", "TOML files of version 3; later ones take precedence"},
+			{"runtimes", mapping(section("containerd.runtimes")), "", "more runtimes, by the name of their RuntimeClass"},
+		},
+		"containerd.runtimes": {
+			{"binary", one(Text), "", "path of a program with the command line of runc, such as /usr/bin/crun"},
+			{"type", one(Text), "", "type of a shim, such as io.containerd.runsc.v1, instead of binary"},
+		},
+		"dns": {
+			{"upstream", list(one(Text)), "", "name servers for all other names; default: those of the hosts"},
+			{"zones", mapping(list(one(Text))), "", "name servers, by domain"},
+			{"hosts", mapping(list(one(Text))), "", "addresses, by name"},
+			{"configMap", one(Text), "", "ConfigMap in kube-system that others may edit, with keys *.server and *.override"},
+		},
+	}
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Setup is what the file adds to all hosts, or to one.
+type Setup struct {
+	Files      []HostFile `yaml:"files,omitempty"`
+	Modules    []string   `yaml:"modules,omitempty,flow"` // of the kernel
+	DataDirs   DataDirs   `yaml:"dataDirs,omitempty"`
+	Containerd Containerd `yaml:"containerd,omitempty"` // of nodes
+}
+
+// HostFile is a text file on a host, which belongs to root. It has one of Content and From.
+type HostFile struct {
+	Path    string     `yaml:"path"`
+	Mode    FileMode   `yaml:"mode"`
+	Content string     `yaml:"content,omitempty"`
+	From    Attachment `yaml:"from,omitempty"`
+}
+
+// FileMode has the permissions of a file.
+type FileMode fs.FileMode
+
+// MarshalYAML returns them in octal.
+func (m FileMode) MarshalYAML() (any, error) { return fmt.Sprintf("%04o", uint32(m)), nil }
+
+// DataDirs are the directories that are mounted on /var/lib/etcd and /var/lib/containerd; empty is none.
+type DataDirs struct {
+	Etcd       string `yaml:"etcd,omitempty"`
+	Containerd string `yaml:"containerd,omitempty"`
+}
+
+// SetupOf joins what all hosts have with what one has, which takes precedence.
+func (s Settings) SetupOf(h Host) Setup {
+	all, own := s.Setup, h.Setup
+	common := slices.DeleteFunc(slices.Clone(all.Files), func(f HostFile) bool { return hasFile(own.Files, f.Path) })
+	runtimes := make(map[string]Runtime)
+	maps.Copy(runtimes, all.Containerd.Runtimes)
+	maps.Copy(runtimes, own.Containerd.Runtimes)
+	return Setup{
+		Files: append(common, own.Files...), Modules: slices.Concat(all.Modules, own.Modules),
+		DataDirs:   DataDirs{Etcd: cmp.Or(own.DataDirs.Etcd, all.DataDirs.Etcd), Containerd: cmp.Or(own.DataDirs.Containerd, all.DataDirs.Containerd)},
+		Containerd: Containerd{DropIns: slices.Concat(all.Containerd.DropIns, own.Containerd.DropIns), Runtimes: runtimes},
+	}
+}
+
+func hasFile(files []HostFile, name string) bool {
+	return slices.ContainsFunc(files, func(f HostFile) bool { return f.Path == name })
+}
+
+// withSetup adds the keys of Setup to those of the file or of a host.
+func (r *reader) withSetup(s *Setup, others map[string]func(value)) map[string]func(value) {
+	maps.Copy(others, map[string]func(value){
+		"files":      func(v value) { r.list(v, func(v value) { s.Files = append(s.Files, r.hostFile(v, s.Files)) }) },
+		"modules":    func(v value) { r.list(v, func(v value) { s.Modules = append(s.Modules, r.module(v)) }) },
+		"containerd": func(v value) { s.Containerd = r.containerd(v) },
+		"dataDirs": func(v value) {
+			r.mapping(v, map[string]func(value){
+				"etcd":       func(v value) { s.DataDirs.Etcd = r.dataDir(v) },
+				"containerd": func(v value) { s.DataDirs.Containerd = r.dataDir(v) },
+			})
+		},
+	})
+	return others
+}
+
+var (
+	moduleName = regexp.MustCompile(`^\w[\w-]*$`)
+	// plainPath needs no quotes in a unit or a command.
+	plainPath = regexp.MustCompile(`^(/[\w.@+:=-]+)+$`)
+	// reservedPath matches what does not outlast a reboot, and the data of the cluster.
+	reservedPath = regexp.MustCompile(`^/(proc|sys|dev|run|tmp|var/run|etc/muster|opt/muster|etc/kubernetes/pki|var/lib/(muster[^/]*|etcd|containerd))(/|$)`)
+)
+
+func (r *reader) module(v value) string {
+	name := r.text(v)
+	if name != "" && !moduleName.MatchString(name) {
+		r.fault(v.path, "write it as iscsi_tcp, and its options into /etc/modprobe.d with the key files", "invalid module name %q", name)
+	}
+	return name
+}
+
+// lastingPath reads a path on hosts that outlasts a reboot, and that muster does not own.
+func (r *reader) lastingPath(v value) string {
+	name := r.text(v)
+	switch {
+	case name == "":
+	case !plainPath.MatchString(name) || path.Clean(name) != name:
+		r.fault(v.path, "write an absolute path without spaces, .. or a slash at its end", "invalid path %q", name)
+	case reservedPath.MatchString(name):
+		r.fault(v.path, "choose another directory", "%s is temporary, or holds the cluster's own data", path.Clean(reservedPath.FindString(name)))
+	}
+	return name
+}
+
+func (r *reader) dataDir(v value) string {
+	dir := r.lastingPath(v)
+	if r.clean(v.path) && slices.ContainsFunc([]string{"/var/lib/kubelet", "/etc", "/usr", "/opt/cni"}, func(d string) bool { return nested(dir, d) }) {
+		r.fault(v.path, "write a directory of its own, such as /data/etcd", "%s has other files", dir)
+	}
+	return dir
+}
+
+// nested reports whether one of two directories is the other one, or in it.
+func nested(a, b string) bool {
+	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
+}
+
+func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
+	f := HostFile{Mode: 0o644}
+	r.mapping(v, map[string]func(value){
+		"path": func(v value) { f.Path = r.lastingPath(v) },
+		"from": func(v value) { f.From = r.attachment(v, smallText) },
+		"content": func(v value) {
+			f.Content = r.text(v)
+			if wrong, hint := smallText([]byte(f.Content)); wrong != "" {
+				r.fault(v.path, hint, "it %s", wrong)
+			}
+		},
+		"mode": func(v value) {
+			text := r.text(v)
+			mode, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 9)
+			if f.Mode = FileMode(mode); text != "" && (err != nil || mode&0o400 == 0) {
+				r.fault(v.path, "write it as 0644 or 0600", "invalid mode %q", text)
+			}
+		},
+	})
+	r.require(v.path, "path")
+	switch {
+	case !r.clean(v.path):
+	case (f.Content == "") == (f.From.Path == ""):
+		r.fault(v.path, "", "a file needs exactly one of content and from")
+	case hasFile(earlier, f.Path):
+		r.fault(v.path, "remove one", "%s is given twice", f.Path)
+	}
+	return f
+}
+
+// smallText returns why a file cannot be shown as a difference, and undone.
+func smallText(text []byte) (problem, hint string) {
+	if len(text) > 1<<20 || !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+		return "is not UTF-8 text of at most 1 MiB", "install programs with the hosts' package manager"
+	}
+	return "", ""
+}
+
+// checkSetup compares what a host has with what all have.
+func checkSetup(r *reader, f file) {
+	for _, h := range f.hosts {
+		at := "dataDirs"
+		if h.Setup.DataDirs != (DataDirs{}) {
+			at = child(h.path, at)
+		}
+		if dirs := f.inv.Settings.SetupOf(h.Host).DataDirs; dirs.Etcd != "" && dirs.Containerd != "" && nested(dirs.Etcd, dirs.Containerd) {
+			r.fault(at, "write a directory of its own for each", "%s and %s overlap", dirs.Etcd, dirs.Containerd)
+		}
+		if key := child(h.path, "containerd"); r.given(key) && len(h.Roles) > 0 && !h.IsNode() {
+			r.fault(key, "remove it", "a host with only etcd runs no containers")
+		}
+	}
+}

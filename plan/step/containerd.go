@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/muster-project/muster/host"
+	hidden "github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/templates"
+)
+
+// ContainerdAccepted has containerd read a configuration with all drop-ins, before the service is started with them.
+// It is repeated when one of its fields changes.
+type ContainerdAccepted struct {
+	Program string // path of its version
+	Config  string
+	DropIn  hidden.Text `json:",omitempty"` // of the inventory; empty if that has no settings
+	// Runtimes are the paths or names of the programs that DropIn needs.
+	Runtimes []string `json:",omitempty"`
+}
+
+var _ = declare[ContainerdAccepted]("containerd-accepted", inverted, Checks)
+
+func (c ContainerdAccepted) note() Accepted {
+	return Accepted{Name: "containerd", Argv: []string{c.Program}, Settings: []string{c.Config, string(c.DropIn)}}
+}
+
+func (ContainerdAccepted) String() string { return "check the configuration of containerd" }
+
+// Touches returns nil: a reset deletes the directories of muster.
+func (ContainerdAccepted) Touches() []Touch { return nil }
+
+func (c ContainerdAccepted) reviewed() Step {
+	c.DropIn = ""
+	return c
+}
+
+func (c ContainerdAccepted) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	return c.note().changes(ctx, h)
+}
+
+// Done reports whether this version has accepted the same configuration before.
+func (c ContainerdAccepted) Done(ctx context.Context, h *host.Host) (bool, error) {
+	return c.note().Done(ctx, h)
+}
+
+// Do returns an error if containerd would not work, or would ignore a setting of the inventory.
+func (c ContainerdAccepted) Do(ctx context.Context, h *host.Host) error {
+	for _, program := range c.Runtimes {
+		if found, _ := inPath(h, program); !found && !mayExist(h, program) {
+			return fmt.Errorf("the host does not have %s: install it, or list its runtime only for the hosts that have it", program)
+		}
+	}
+	others, _ := filepath.Glob(h.Path(templates.ContainerdDropInDir) + "/*.toml") // the pattern is valid
+	others = slices.DeleteFunc(others, func(name string) bool { return name == h.Path(templates.InventoryDropInPath) })
+	if c.DropIn != "" {
+		if err := c.checkOwn(ctx, h); err != nil {
+			return fmt.Errorf("containerd does not accept the inventory's containerd.dropIns: %w; correct them and run the same command again", err)
+		}
+	}
+	if c.DropIn != "" || len(others) > 0 {
+		if err := c.checkAll(ctx, h, others); err != nil {
+			return fmt.Errorf("containerd would not work after a restart: %w; correct the files in %s, or the inventory's containerd.dropIns", err, templates.ContainerdDropInDir)
+		}
+	}
+	return c.note().record(h)
+}
+
+// These match the log of containerd (cmd/containerd/server/config/config.go).
+var (
+	containerdLog = regexp.MustCompile(`(?m)^time=.*\n`)
+	unknownKey    = regexp.MustCompile(`Ignoring unknown key in TOML.* key=("[^"]*"|\S+)`)
+)
+
+// checkOwn finds misspelt keys and plugins, which containerd ignores.
+func (c ContainerdAccepted) checkOwn(ctx context.Context, h *host.Host) error {
+	dump, err := c.dump(ctx, h, nil)
+	if err != nil {
+		return err
+	}
+	if m := unknownKey.FindStringSubmatch(dump); m != nil {
+		return fmt.Errorf("unknown key %s", m[1])
+	}
+	var own, known struct{ Plugins map[string]struct{} }
+	defaults, err := h.Exec.Run(ctx, nil, c.Program, "config", "default")
+	if err = cmp.Or(err, toml.Unmarshal(defaults, &known), toml.Unmarshal([]byte(c.DropIn), &own)); err != nil {
+		return err
+	}
+	for name := range own.Plugins {
+		if _, is := known.Plugins[name]; !is {
+			return fmt.Errorf("unknown plugin %q", name)
+		}
+	}
+	return nil
+}
+
+// checkAll finds settings with which containerd ends, or runs without CRI.
+func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, others []string) error {
+	var all struct {
+		Plugins map[string]struct {
+			Snapshotter string
+			Containerd  struct {
+				Default  string `toml:"default_runtime_name"`
+				Runtimes map[string]struct{}
+			}
+		}
+		Proxies map[string]struct{} `toml:"proxy_plugins"`
+	}
+	dump, err := c.dump(ctx, h, others)
+	if err = cmp.Or(err, toml.Unmarshal([]byte(containerdLog.ReplaceAllString(dump, "")), &all)); err != nil {
+		return err
+	}
+	cri, snapshotter := all.Plugins["io.containerd.cri.v1.runtime"].Containerd, all.Plugins["io.containerd.cri.v1.images"].Snapshotter
+	if _, is := cri.Runtimes[cri.Default]; !is {
+		return fmt.Errorf("the default runtime %q is not defined", cri.Default)
+	}
+	_, builtIn := all.Plugins["io.containerd.snapshotter.v1."+snapshotter]
+	if _, proxied := all.Proxies[snapshotter]; !builtIn && !proxied {
+		return fmt.Errorf("unknown snapshotter %q", snapshotter)
+	}
+	return nil
+}
+
+// dump returns the log and the configuration of containerd with some drop-ins, and then that of the inventory.
+func (c ContainerdAccepted) dump(ctx context.Context, h *host.Host, others []string) (string, error) {
+	const config, own = CheckDir + "/containerd.toml", CheckDir + "/inventory.toml"
+	imports, err := json.Marshal(append(slices.Clip(others), h.Path(own))) // an array of strings is the same in TOML
+	text := strings.Replace(c.Config, `["`+templates.ContainerdDropInDir+`/*.toml"]`, string(imports), 1)
+	err = errors.Join(err, h.WriteFile(config, 0o600, "", strings.NewReader(text)), h.WriteFile(own, 0o600, "", strings.NewReader(cmp.Or(string(c.DropIn), "version = 3"))))
+	if err != nil {
+		return "", err
+	}
+	out, err := combinedOutput(ctx, h, c.Program, "--config", h.Path(config), "config", "dump")
+	if cause := strings.TrimSpace(containerdLog.ReplaceAllString(out, "")); err != nil && cause != "" {
+		err = errors.New(strings.TrimPrefix(cause, "containerd: "))
+	}
+	return out, err
+}

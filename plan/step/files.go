@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/mask"
+)
+
+// Files writes the files of the inventory. One that was removed from it gets its former state again.
+type Files struct {
+	All []File `json:",omitempty"`
+}
+
+var _ = declare[Files]("files", inverted)
+
+// formerFiles has the step that restores each of them, by its path.
+const formerFiles = "/var/lib/muster/files.json"
+
+func (f Files) String() string { return fmt.Sprintf("files of the inventory (%d)", len(f.All)) }
+
+// Touches returns the files.
+func (f Files) Touches() []Touch {
+	var all []Touch
+	for _, file := range f.All {
+		all = append(all, file.Touches()...)
+	}
+	return all
+}
+
+func (f Files) reviewed() Step {
+	f.All = slices.Clone(f.All)
+	for i, file := range f.All {
+		if !isPublic(file.Mode) {
+			f.All[i].Data = mask.Masked
+		}
+	}
+	return f
+}
+
+func (f Files) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	former, err := readFormerFiles(h)
+	if err != nil {
+		return nil, err
+	}
+	all, err := allChanges(ctx, h, f.steps(former))
+	for i, c := range all {
+		if isPrivate(c.back) || isPrivate(c.forth) {
+			all[i].before, all[i].after = mask.Masked, mask.Masked
+		}
+	}
+	note, errNote := fileChanges(ctx, h, formerFiles, nil)
+	for _, c := range note {
+		all = append(all, change{Target: c.Target, back: c.back})
+	}
+	return all, errors.Join(err, errNote)
+}
+
+func isPrivate(s Step) bool {
+	f, is := s.(File)
+	return is && !isPublic(f.Mode)
+}
+
+func (f Files) has(name string) bool {
+	return slices.ContainsFunc(f.All, func(file File) bool { return file.Path == name })
+}
+
+// steps returns those that restore what is no longer wanted, and those that write the files.
+func (f Files) steps(former map[string]List) (steps List) {
+	for _, name := range slices.Sorted(maps.Keys(former)) {
+		if !f.has(name) {
+			steps = append(steps, former[name]...)
+		}
+	}
+	for _, file := range f.All {
+		steps = append(steps, file)
+	}
+	return steps
+}
+
+// Done reports whether the host has these files, and none of an earlier inventory.
+func (f Files) Done(ctx context.Context, h *host.Host) (bool, error) {
+	former, err := readFormerFiles(h)
+	if err != nil || len(former) != len(f.All) {
+		return false, err
+	}
+	for _, file := range f.All {
+		if done, err := file.Done(ctx, h); !done || former[file.Path] == nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// Do saves the state of a path before it writes there, and forgets it once it is restored.
+func (f Files) Do(ctx context.Context, h *host.Host) error {
+	former, err := f.saveFormer(h)
+	if err != nil {
+		return err
+	}
+	for _, s := range f.steps(former) {
+		done, err := s.Done(ctx, h)
+		if err == nil && !done {
+			relabel := Relabel(h, s)
+			err = cmp.Or(s.Do(ctx, h), relabel(ctx))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", s, err)
+		}
+		NoteWritten(h, s)
+	}
+	maps.DeleteFunc(former, func(name string, _ List) bool { return !f.has(name) })
+	return writeFormerFiles(h, former)
+}
+
+func (f Files) saveFormer(h *host.Host) (map[string]List, error) {
+	former, err := readFormerFiles(h)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range f.All {
+		if former[file.Path] != nil {
+			continue
+		}
+		back, err := present(h, file.Path, "")
+		if err != nil {
+			return nil, fmt.Errorf("replace %s: %w: muster only replaces links and text files of root up to 1 MiB: move it away, or choose another path", file.Path, err)
+		}
+		former[file.Path] = List{back}
+	}
+	return former, writeFormerFiles(h, former)
+}
+
+func readFormerFiles(h *host.Host) (map[string]List, error) {
+	former := make(map[string]List)
+	text, err := readIfExists(h, formerFiles)
+	if err = cmp.Or(err, json.Unmarshal([]byte(cmp.Or(text, "{}")), &former)); err != nil {
+		return nil, fmt.Errorf("read %s: %w", formerFiles, err)
+	}
+	return former, nil
+}
+
+func writeFormerFiles(h *host.Host, former map[string]List) error {
+	text, err := json.Marshal(former)
+	if err != nil {
+		return err
+	}
+	return h.WriteFile(formerFiles, 0o600, "", bytes.NewReader(text))
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/plan/step/steptest"
+)
+
+func setupSamples() []sample {
+	class := func(w world) { w.API.Add(kube.RuntimeClasses+"/former", `metadata: {labels: {muster/pruned: "true"}}`) }
+	return []sample{
+		{
+			kind:    "files",
+			make:    func(world) step.Step { return step.Files{All: []step.File{{Path: "/etc/a/b", Mode: 0o600, Data: "b"}}} },
+			corrupt: wrongAttributes("/etc/a/b", 0o600, nil),
+			silence: loop("/etc/a"),
+		},
+		{
+			kind:    "containerd-accepted",
+			make:    func(world) step.Step { return step.ContainerdAccepted{Program: "/containerd", Config: "version = 3"} },
+			silence: loop("/var/lib/muster/accepted"),
+		},
+		{
+			kind:    "pruned",
+			make:    func(w world) step.Step { class(w); return step.Pruned{Path: kube.RuntimeClasses} },
+			corrupt: map[string]func(world){"created again": class},
+			silence: func(w world) { w.API.Fail = errSilent },
+		},
+	}
+}
+
+func TestRemovedFilesGetTheirFormerState(t *testing.T) {
+	w := steptest.New(t)
+	w.Write("/etc/old", 0o640, "of the host")
+	before := w.Tree("/var")
+	for _, text := range []string{"first", "second"} {
+		execute(w, step.Files{All: []step.File{{Path: "/etc/old", Mode: 0o644, Data: text}, {Path: "/etc/new", Mode: 0o644, Data: text}}})
+	}
+	done(t, w, step.Files{}, false)
+	if warnings := execute(w, step.Files{}); warnings != "" || w.Tree("/var") != before {
+		t.Errorf("warnings %q, files:\n%s", warnings, w.Tree("/var"))
+	}
+	done(t, w, step.Files{}, true)
+}
+
+func TestPrivateFileIsNotShown(t *testing.T) {
+	w := steptest.New(t)
+	w.Write("/etc/login", 0o600, "sesame 1\n")
+	s := step.Files{All: []step.File{{Path: "/etc/login", Mode: 0o600, Data: "sesame 2\n"}}}
+	_, difference := step.Inspect(t.Context(), w.Host, s)
+	if shown := fmt.Sprintf("%s %#v", difference, step.Reviewed(s)); strings.Contains(shown, "sesame") || !strings.Contains(difference, "changes /etc/login") {
+		t.Error(shown)
+	}
+}
+
+func TestPrunedLeavesOthers(t *testing.T) {
+	w := steptest.New(t)
+	w.API.Add(kube.RuntimeClasses+"/nvidia", "handler: nvidia")
+	w.API.Add(kube.RuntimeClasses+"/crun", `metadata: {labels: {muster/pruned: "true"}}`)
+	done(t, w, step.Pruned{Path: kube.RuntimeClasses, Wanted: []string{"crun"}}, true)
+}
