@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/facts"
@@ -61,4 +63,22 @@ func AddonVolumes(ctx context.Context, inv inventory.Inventory, control []string
 		}
 	}
 	return volumes, nil
+}
+
+// workloads names the manifests and charts of an inventory.
+func workloads(inv inventory.Inventory) []string {
+	var all []string
+	for _, file := range inv.Settings.AllManifests() {
+		all = append(all, "manifest "+path.Base(file.Path)) // the copy on hosts has other directories
+	}
+	for _, c := range inv.Settings.Charts {
+		all = append(all, "Helm release "+c.Release())
+	}
+	return all
+}
+
+// lostWorkloads lists those of a former inventory that the present one would remove; "" if there are none.
+func lostWorkloads(former, present inventory.Inventory) string {
+	kept := workloads(present)
+	return strings.Join(slices.DeleteFunc(workloads(former), func(name string) bool { return slices.Contains(kept, name) }), ", ")
 }

@@ -124,6 +124,7 @@ func provided(inv inventory.Inventory) []string {
 	add("tokens of", inv.API.ServiceAccountIssuers...)
 	add("the DNS zone", slices.Sorted(maps.Keys(inv.Settings.DNS.Zones))...)
 	add("the runtime", inv.Runtimes()...)
+	add("the", workloads(inv)...)
 	add("logins by", inv.API.OIDC.Issuer)
 	add("mirrors of", slices.Sorted(maps.Keys(inv.Registries.Mirrors))...)
 	for _, server := range inv.Registries.Servers {

@@ -38,6 +38,12 @@ func (i Inventory) Attachments() []*Attachment {
 	for _, h := range i.Hosts {
 		addSetup(h.Setup)
 	}
+	add(i.Settings.Manifests)
+	for n, c := range i.Settings.Charts {
+		all = append(all, &i.Settings.Charts[n].Archive)
+		add(c.Values)
+		add(c.Manifests)
+	}
 	if ca := i.Certificates.CA; ca != nil {
 		all = append(all, &ca.Certificate)
 	}

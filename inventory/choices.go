@@ -84,7 +84,7 @@ func checkChoices(r *reader, f file) {
 func checkCustom(r *reader, n Network) {
 	if n.CNI != CustomCNI {
 		if len(n.Manifests) > 0 && r.clean("network.cni") {
-			r.fault("network.manifests", "write cni: "+CustomCNI+" if they replace flannel; otherwise apply them with kubectl", "only a custom network has manifests")
+			r.fault("network.manifests", "write cni: "+CustomCNI+" if they replace flannel; otherwise move the key to the top of the file", "only a custom network has manifests")
 		}
 		return
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/muster-project/muster/kubernetes/fields"
 )
 
-// Settings are the choices of the file that muster passes on to the kernel of nodes and to the programs of
-// Kubernetes.
+// Settings are the choices of the file that muster passes on to hosts, to the programs of
+// Kubernetes and to its API.
 type Settings struct {
 	// Sysctl are kernel parameters of all nodes, by their dotted names.
 	Sysctl map[string]string
@@ -33,6 +33,9 @@ type Settings struct {
 	ExposeMetrics bool
 	DNS           DNS
 	Setup         Setup // of all hosts; see SetupOf
+	// Manifests are files of API objects. They are applied in their order, and then Charts.
+	Manifests []Attachment
+	Charts    []Chart
 }
 
 // normalSettings are Settings in the normal form of the file.
@@ -46,6 +49,8 @@ type normalSettings struct {
 	ExposeMetrics bool                         `yaml:"exposeMetrics,omitempty"`
 	DNS           DNS                          `yaml:"dns,omitempty"`
 	Setup         Setup                        `yaml:",inline"`
+	Manifests     []Attachment                 `yaml:"manifests,omitempty"`
+	Charts        []Chart                      `yaml:"charts,omitempty"`
 }
 
 // withSettings adds the keys of Settings to the others at the top of the file.
@@ -59,6 +64,8 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
 		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
 		"dns":           func(v value) { s.DNS = r.dns(v) },
+		"manifests":     func(v value) { s.Manifests = r.attachments(v, manifest) },
+		"charts":        func(v value) { s.Charts = r.charts(v) },
 	})
 	return r.withSetup(&s.Setup, top)
 }

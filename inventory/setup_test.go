@@ -50,6 +50,14 @@ func TestFaultsOfSetup(t *testing.T) {
 		{"dns: {upstream: [ns.example]}", "", "invalid name server"},
 		{"dns: {hosts: {a: [b]}}", "", "not an IP address"},
 		{"api: {serviceAccountIssuers: ['https://a'], oidc: {issuer: 'https://a', clientID: a}}", "", "api.oidc.issuer too"},
+		{"manifests: ['https://example.org/a.yaml']", "", "download it"},
+		{"manifests: [file]", "kind: Pod", "no manifest"},
+		{"charts: [{name: a, archive: file}]", "<html>Not found</html>", "not a chart archive"},
+		{"charts: [{name: a, chart: a, version: 1.0.0}]", "", "incomplete"},
+		{"charts: [{name: a, chart: --help}]", "", "invalid chart name"},
+		{"charts: [{name: a, chart: 'oci://r/a', version: ^1.0}]", "", "exact"},
+		{"charts: [{name: a, values: {a: b}}]", "", "list of files"},
+		{"charts: [{name: a, values: [file]}]", "- a", "not a YAML mapping"},
 		{"certificates: {ca: {certificate: file, key: file}}", "text", "certificate"},
 	} {
 		if _, err := parseWithFile(t, c.lines, c.file); err == nil || !strings.Contains(err.Error(), c.want) {

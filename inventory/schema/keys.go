@@ -102,6 +102,8 @@ func clusterKeys() []Key {
 		{"podSecurity", section("podSecurity"), "", "Pod Security Standards for namespaces without labels of their own"},
 		{"loadBalancer", section("loadBalancer"), "", "addresses for Services of the type LoadBalancer"},
 		{"addons", addonsValue(), "", "programs that run in the cluster, as a list of names or with their options (addons.md)"},
+		{"manifests", list(one(Text)), "", "files of API objects, which are applied in this order once the cluster works"},
+		{"charts", list(section("charts")), "", "releases of Helm, which follow the manifests"},
 		{"dns", section("dns"), "", "what the cluster's DNS answers besides its own names"},
 		{"exposeMetrics", one(Boolean), "false", "scheduler, controller manager, etcd and the service proxy serve their metrics to other hosts"},
 		{"proxy", section("proxy"), "", "web proxy through which containerd pulls images"},

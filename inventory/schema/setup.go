@@ -32,6 +32,17 @@ func setupSections() map[string][]Key {
 			{"binary", one(Text), "", "path of a program with the command line of runc, such as /usr/bin/crun"},
 			{"type", one(Text), "", "type of a shim, such as io.containerd.runsc.v1, instead of binary"},
 		},
+		"charts": {
+			{"name", one(Text), "", "name of the release; required"},
+			{"namespace", one(Text), "default", "its namespace, which is created"},
+			{"archive", one(Text), "", "file from `helm pull` or `helm package`"},
+			{"chart", one(Text), "", "instead of archive: a name in the repository, or an oci:// reference"},
+			{"repository", one(Text), "", "URL from which a control plane downloads the chart"},
+			{"version", one(Text), "", "exact version of chart; required with it"},
+			{"values", list(one(Text)), "", "files with values; later ones take precedence"},
+			{"timeout", one(Duration), "10m", "how long its pods and hooks may take"},
+			{"manifests", list(one(Text)), "", "files of API objects, which are applied when the release is ready"},
+		},
 		"dns": {
 			{"upstream", list(one(Text)), "", "name servers for all other names; default: those of the hosts"},
 			{"zones", mapping(list(one(Text))), "", "name servers, by domain"},

@@ -17,6 +17,10 @@ dataDirs: {etcd: /data/etcd, containerd: /data/containerd}
 containerd:
   dropIns: [devices.toml]
   runtimes: {crun: {binary: /usr/bin/crun}}
+manifests: [namespaces.yaml]
+charts:
+- {name: flux, namespace: flux-system, archive: flux2.tgz, values: [flux.yaml], manifests: [sync.yaml]}
+- {name: web, chart: web, repository: "https://charts.example.org", version: 1.2.3, timeout: 90s}
 hosts:
 - name: cp-1
   address: 10.0.0.11

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package addons plans the add-ons of the inventory: programs of other projects, in pods. What
-// an add-on no longer has is deleted, and so is all of one that is switched off.
+// an add-on no longer has is deleted, and so is all of one that is switched off. The manifests and charts of
+// the inventory follow them.
 //
 // On hosts it owns muster-network-policies.service, and the directories of volumes and logs, which
 // are /var/lib/muster-volumes and /var/lib/muster-logs unless the inventory has others. On control
@@ -10,6 +11,7 @@ package addons
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path"
@@ -37,7 +39,7 @@ type Phase struct{}
 func (Phase) Name() string { return "addons" }
 
 // About is the help text.
-func (Phase) About() string { return "run the add-ons of the inventory, and remove others" }
+func (Phase) About() string { return "run add-ons, manifests and charts, and remove others" }
 
 // Missing returns an error if the bundle lacks an artifact of an add-on for all architectures.
 func Missing(inv inventory.Inventory, b phases.Artifacts) error {
@@ -65,7 +67,7 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Pruned); return is })
 		return t, len(t.Steps) > 0
 	}
-	return t, j.NewControlPlane && j.Serves(t.Host)
+	return t, j.NewControlPlane && j.Serves(t.Host) && t.Part != manifestsPart && t.Part != "install"
 }
 
 // Plan first deletes what is switched off: an add-on may need its ports. Each add-on is applied
@@ -112,7 +114,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		tasks = append(tasks, t)
 	}
 	derived, err := p.derived(c)
-	return append(tasks, derived), err
+	tasks = append(tasks, derived)
+	manifests, errManifests := p.manifests(c, tasks)
+	return append(tasks, manifests...), errors.Join(err, errManifests)
 }
 
 // needs reports whether a host needs an image of the add-on.

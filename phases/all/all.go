@@ -62,7 +62,7 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		p.Tasks = append(p.Tasks, tasks...)
 	}
 	p = settingsFirst(c, withLanes(c, p))
-	return p, cmp.Or(checkFiles(c, p), p.Check())
+	return p, cmp.Or(checkFiles(c, p), checkManifests(p), p.Check())
 }
 
 // Join restricts a plan to what some hosts need to become part of the cluster: their own tasks, those

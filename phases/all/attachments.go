@@ -5,7 +5,9 @@ package all
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -42,4 +44,23 @@ func writes(name string) func(step.Step) bool {
 		file, _ := s.(step.File)
 		return !own && !file.Keep && slices.ContainsFunc(s.Touches(), func(t step.Touch) bool { return t.Name == name })
 	}
+}
+
+// checkManifests does the same for objects. Nodes and namespaces are shared.
+func checkManifests(p plan.Plan) error {
+	own := make(map[string]bool)
+	for _, t := range p.Tasks { // that of the manifests follows those with objects
+		for _, s := range t.Steps {
+			switch s := s.(type) {
+			case step.Object:
+				own[s.Path+"/"+s.Name] = s.Path != kube.Nodes && s.Path != kube.Namespaces
+			case step.Manifest:
+				kind := kube.In(kube.Group(s.APIVersion)+"/"+strings.ToLower(s.Kind), s.Namespace)
+				if s.File != "" && (own[kind+"s/"+s.Name] || own[kind+"es/"+s.Name]) {
+					return fmt.Errorf("%s has the %s, which muster applies itself: remove it there, or switch off the add-on that has it", s.File, s)
+				}
+			}
+		}
+	}
+	return nil
 }

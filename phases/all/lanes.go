@@ -55,16 +55,19 @@ func withLanes(c phases.Cluster, p plan.Plan) plan.Plan {
 // A new host has none, and does not wait for the upload of containerd.
 func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 	checks := make(map[string][]plan.ID)
+	var common []plan.ID // of all hosts
 	for _, t := range p.Tasks {
-		if t.Phase == (runtime.Phase{}).Name() && len(c.Facts[t.Host].Installed) == 0 {
-			continue
-		}
-		if slices.ContainsFunc(t.Steps, step.Checks.Of) {
+		switch {
+		case !slices.ContainsFunc(t.Steps, step.Checks.Of):
+		case t.Phase == runtime.Phase{}.Name() && len(c.Facts[t.Host].Installed) == 0:
+		case runsInPods(t):
+			common = append(common, t.ID())
+		default:
 			checks[t.Host] = append(checks[t.Host], t.ID())
 		}
 	}
 	for i, t := range p.Tasks {
-		for _, id := range checks[t.Host] {
+		for _, id := range slices.Concat(checks[t.Host], common) {
 			if t.Lane != "" && !slices.Contains(t.Needs, id) {
 				p.Tasks[i].Needs = append(slices.Clone(p.Tasks[i].Needs), id)
 			}

@@ -25,6 +25,15 @@ func (Phase) Name() string { return "coredns" }
 // About is the help text.
 func (Phase) About() string { return "run CoreDNS and wait until it answers" }
 
+// Works returns the ID of the task after which names resolve, or will as soon as there is a pod network.
+func Works(c phases.Cluster) plan.ID {
+	t := plan.Task{Host: c.ControlPlane().Name, Phase: Phase{}.Name()}
+	if !c.Network.InstalledLater() {
+		t.Part = "answers"
+	}
+	return t.ID()
+}
+
 // Plan applies the add-on once every node is Ready, and waits until a name
 // resolves.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {

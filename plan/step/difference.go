@@ -32,8 +32,8 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 			text.WriteString(exposure(h, t.Name))
 		}
 	}
-	if i, is := s.(Install); is {
-		text.WriteString(i.replaces(h))
+	if s, is := s.(described); is {
+		text.WriteString(s.describe(ctx, h))
 	}
 	all, _ := changes(ctx, h, s) // a step without them is shown by its text alone
 	for _, c := range all {
@@ -56,6 +56,11 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	return checksum("%s", state.String()), difference
 }
 
+// described is a step with lines of its own for its difference.
+type described interface {
+	describe(ctx context.Context, h *host.Host) string
+}
+
 // exposure returns a warning if name is the file of a private key that not only its owner can use; else "".
 func exposure(h *host.Host, name string) string {
 	if path.Ext(name) != ".key" && name != KubeletClientCert && name != KubeletServingCert {
@@ -68,8 +73,8 @@ func exposure(h *host.Host, name string) string {
 	return fmt.Sprintf("%s has the mode %04o:\nother users may have read this key\n", name, info.Mode().Perm())
 }
 
-// replaces returns how the program that is there differs; "" if there is none.
-func (i Install) replaces(h *host.Host) string {
+// describe returns how the program that is there differs; "" if there is none.
+func (i Install) describe(_ context.Context, h *host.Host) string {
 	info, err := os.Lstat(h.Path(i.Path))
 	if err != nil || !info.Mode().IsRegular() {
 		return ""

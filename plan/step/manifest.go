@@ -23,6 +23,9 @@ type Manifest struct {
 	Namespace  string // empty for the default one, and for kinds without namespaces
 	Name       string
 	YAML       string // one document
+	// File is the name of its file among the inventory's manifests; empty for those of the pod network. Only
+	// with it the object is waited for and pruned.
+	File string `json:",omitempty"`
 }
 
 var _ = declare[Manifest]("manifest", ReasonOther) // a pod network may have converted its data
@@ -73,7 +76,11 @@ func (m Manifest) object(ctx context.Context, h *host.Host) (Object, error) {
 		if r.Namespaced {
 			path += "/namespaces/" + cmp.Or(m.Namespace, "default")
 		}
-		return Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML}, nil
+		o := Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML}
+		if m.File != "" {
+			o.Manager = manifestsRecord
+		}
+		return o, nil
 	}
 	return Object{}, errUnknownKind
 }
@@ -101,6 +108,9 @@ func (m Manifest) Do(ctx context.Context, h *host.Host) error {
 	var missing error
 	err := poll.Until(waiting, func(ctx context.Context) (bool, error) {
 		o, err := m.object(ctx, h)
+		if err == nil && m.File != "" {
+			err = track(ctx, h, o)
+		}
 		if err == nil {
 			err = o.Do(ctx, h)
 		}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package step
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
+)
+
+// manifestsRecord is the ConfigMap with what the inventory's manifests and charts have installed, and the field
+// manager of their objects.
+const manifestsRecord = "muster-manifests"
+
+// tracked is the content of manifestsRecord. Each entry is written before its change, so that none is lost in
+// an interruption.
+type tracked struct {
+	Created  []string // paths of the objects that did not exist before, oldest first
+	Pending  []string // paths of workloads that have not been ready since their change
+	Releases []string // namespace/name
+}
+
+func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
+	var record struct {
+		Data struct{ Created, Pending, Releases string }
+	}
+	err := getObject(ctx, h, as, kube.SystemConfigMaps+"/"+manifestsRecord, &record)
+	if host.IsNotFound(err) {
+		err = nil
+	}
+	return tracked{strings.Fields(record.Data.Created), strings.Fields(record.Data.Pending), strings.Fields(record.Data.Releases)}, err
+}
+
+// changeTracked is called by one task at a time.
+func changeTracked(ctx context.Context, h *host.Host, as host.Credentials, change func(*tracked)) error {
+	t, err := readTracked(ctx, h, as)
+	if err != nil {
+		return err
+	}
+	change(&t)
+	text := fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {created: %q, pending: %q, releases: %q}}",
+		manifestsRecord, strings.Join(t.Created, "\n"), strings.Join(t.Pending, "\n"), strings.Join(t.Releases, "\n"))
+	return Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: text}.Do(ctx, h)
+}
+
+// track records an object that is about to be applied.
+func track(ctx context.Context, h *host.Host, o Object) error {
+	absent, err := NoObject{As: o.As, Path: o.Path, Name: o.Name}.Done(ctx, h)
+	if err != nil {
+		return err
+	}
+	return changeTracked(ctx, h, o.As, func(t *tracked) {
+		if absent {
+			t.Created = withEntry(t.Created, o.url(""))
+		}
+		if awaited.MatchString(o.Path) {
+			t.Pending = withEntry(t.Pending, o.url(""))
+		}
+	})
+}
+
+func withEntry(list []string, entry string) []string {
+	if slices.Contains(list, entry) {
+		return list
+	}
+	return append(list, entry)
+}
+
+func withoutEntries(list []string, entries ...string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return slices.Contains(entries, entry) })
+}
+
+// apiVersion matches the version in the path of an object, which is the same object in all versions.
+var apiVersion = regexp.MustCompile(`^(/apis/[^/]+)/[^/]+`)
+
+// among returns those of some paths that are objects of the manifests.
+func among(ctx context.Context, h *host.Host, paths []string, manifests []Manifest) ([]string, error) {
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	known := make(map[string]bool)
+	for _, m := range manifests {
+		o, err := m.object(ctx, h)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", m, err)
+		}
+		known[apiVersion.ReplaceAllString(o.url(""), "$1")] = true
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !known[apiVersion.ReplaceAllString(p, "$1")] }), nil
+}
+
+// kubectlName returns the arguments with which kubectl finds the object at a path.
+func kubectlName(object string) string {
+	name := collection(object) + "/" + path.Base(object)
+	if above := path.Dir(path.Dir(object)); collection(above) == "namespaces" {
+		name += " -n " + path.Base(above)
+	}
+	return name
+}
