@@ -241,6 +241,7 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 		if err := e.agent.Journal.Claim(ctx, e.agent.Host, e.agent.kernel(), s); err != nil {
 			return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 		}
+		step.NoteDone(e.agent.Host, s)
 		return e.report(s, step.Unchanged, nil)
 	}
 	if err := e.report(s, step.Started, nil); err != nil {
@@ -258,7 +259,7 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := e.keepEdits(ctx, s); err != nil {
 		return e.fail(ctx, s, err)
 	}
-	relabel := step.Relabel(e.agent.Host, s)
+	relabel, released := step.Relabel(e.agent.Host, s), step.Released(e.agent.Host, s)
 	if err := e.do(ctx, s); err != nil {
 		return e.fail(ctx, s, err)
 	}
@@ -266,7 +267,7 @@ func (e applier) one(ctx context.Context, s step.Step) error {
 	if err := relabel(ctx); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("set SELinux labels: %w", err))
 	}
-	if err := e.agent.Journal.Did(s); err != nil {
+	if err := errors.Join(e.agent.Journal.release(released), e.agent.Journal.Did(s)); err != nil {
 		return e.fail(ctx, s, fmt.Errorf("journal: %w", err))
 	}
 	return e.report(s, step.Changed, nil)

@@ -72,6 +72,20 @@ func (a *Agent) restore(ctx context.Context, b Before) error {
 	return nil
 }
 
+// release records that paths have their former state again.
+func (j *Journal) release(paths []string) error {
+	for _, name := range paths {
+		dir, err := j.host.Real(filepath.Dir(name))
+		if err == nil {
+			err = j.noteReturned(filepath.Join(dir, filepath.Base(name)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // moveBack restores a file or directory that the install has moved aside. Earlier entries
 // of its path are not undone again after that.
 func (a *Agent) moveBack(b Before) error {

@@ -322,8 +322,19 @@ func (f *fleet) rotate(g cluster.RotateCA, until string) bool {
 	return true
 }
 
-// cas returns the CAs that all hosts trust, by file, and fails the test if they differ.
+// cas is trustedCAs after a rotation has ended, which leaves no files.
 func (f *fleet) cas() map[string]string {
+	f.t.Helper()
+	for _, h := range f.Inventory.Hosts {
+		if dir := phases.PKI(pki.RotationDir); h.Has(inventory.ControlPlane) && f.worlds[h.Name].Exists(dir) {
+			f.t.Errorf("%s has %s", h.Name, dir)
+		}
+	}
+	return f.trustedCAs()
+}
+
+// trustedCAs returns the CAs that all hosts trust, by file, and fails the test if they differ.
+func (f *fleet) trustedCAs() map[string]string {
 	f.t.Helper()
 	all := map[string]string{}
 	for _, h := range f.Inventory.Hosts {
@@ -337,9 +348,6 @@ func (f *fleet) cas() map[string]string {
 			} else if have != all[file] {
 				f.t.Errorf("%s of %s differs from that of others", file, h.Name)
 			}
-		}
-		if dir := phases.PKI(pki.RotationDir); h.Has(inventory.ControlPlane) && f.worlds[h.Name].Exists(dir) {
-			f.t.Errorf("%s has %s", h.Name, dir)
 		}
 	}
 	for leaf, ca := range f.leaves {

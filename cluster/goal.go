@@ -142,6 +142,15 @@ func (g Converge) validate(inv inventory.Inventory) error {
 	return errors.Join(errs...)
 }
 
+// includes reports whether a task is a part of the goal. A restore, a rollback and a rotation of CAs leave manifests and
+// charts alone: the files may be outdated, and a broken one must not stop these.
+func (g Converge) includes(s State, t plan.Task) bool {
+	if addons.ForManifests(t) && (g.Restored || g.Older || s.rotation != nil) {
+		return false
+	}
+	return g.Phase == "" || t.Phase == g.Phase
+}
+
 func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := g.Hosts
 	if len(hosts) == 0 {
@@ -174,7 +183,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if len(g.Hosts) > 0 {
 		p = all.Join(whole, p, hosts)
 	}
-	p = kubelet.AnnounceTogether(whole, p.Only(func(t plan.Task) bool { return g.Phase == "" || t.Phase == g.Phase }))
+	p = kubelet.AnnounceTogether(whole, p.Only(func(t plan.Task) bool { return g.includes(s, t) }))
 	if order != nil {
 		p = order.Order(whole, p)
 	}

@@ -121,7 +121,7 @@ func TestInterruptedRotations(t *testing.T) {
 			}
 			f.observe()
 			if !f.Rotating() {
-				before = f.cas()
+				before = f.trustedCAs() // an interrupted first stage leaves files
 			}
 			if seed%2 == 0 {
 				f.rotate(cluster.RotateCA{To: pki.Former}, "drop")

@@ -153,7 +153,7 @@ func (c *Cluster) CanContinue(first inventory.Inventory) error {
 		return fmt.Errorf("the first site has add-ons that the inventory of the second one lacks, and would switch off: %s: copy the entry `addons`", strings.Join(lost, ", "))
 	}
 	if lost := lostWorkloads(first, c.Inventory); lost != "" {
-		return fmt.Errorf("a failover would remove what only the inventory of the first site has: %s: copy the entries `manifests` and `charts`", lost)
+		return fmt.Errorf("after a failover, `muster apply` would remove what only the inventory of the first site has: %s: copy the entries `manifests` and `charts`", lost)
 	}
 	if !slices.Equal(first.API.ServiceAccountIssuers, c.Inventory.API.ServiceAccountIssuers) {
 		return errors.New("the sites have different issuers of tokens: copy the entry `api.serviceAccountIssuers`")

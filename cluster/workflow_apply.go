@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
 )
@@ -155,6 +156,9 @@ func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
 		c.found(c.Warnings(s, hosts, g.Ignore))
 	}
 	c.announce(s, g.Converge)
+	if cert.AwaitsRotation(c.phases(s)) {
+		c.warn("the cluster keeps its CA, which is not that of certificates.ca: `muster certs rotate-ca` changes to it after this run")
+	}
 	c.NoteLosses(s, r.Plan)
 	c.warn(Disruption(s, r.Plan))
 	var err error

@@ -70,7 +70,7 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 		return r, err
 	}
 	if lost := lostWorkloads(former, c.Inventory); lost != "" {
-		c.warn(fmt.Sprintf("the restored cluster loses what %s does not have: %s", c.File, lost))
+		c.warn(fmt.Sprintf("the next `muster apply` removes what the backup has and %s does not: %s", c.File, lost))
 	}
 	if lost := LostAddons(former, c.Inventory); len(lost) > 0 {
 		c.warn(fmt.Sprintf("the backup has add-ons that are switched off, as %s does not have them: %s", c.File, strings.Join(lost, ", ")))

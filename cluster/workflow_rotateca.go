@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 )
@@ -239,7 +240,7 @@ func (c *Cluster) fitForRotation(ctx context.Context, s State, g RotateCA) error
 	if err != nil {
 		return err
 	}
-	report, err := c.Preview(ctx, p)
+	report, err := c.Preview(ctx, p.Only(func(t plan.Task) bool { return !addons.ForManifests(t) }))
 	if err != nil {
 		return err
 	}

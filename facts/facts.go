@@ -77,6 +77,8 @@ type Facts struct {
 	Restoring bool `json:",omitempty"`
 	Alone     bool `json:",omitempty"` // its controller manager works without a lease
 	Signs     bool `json:",omitempty"` // all keys that control planes share are here
+	// CA is the certificate of the cluster's CA on a control plane, in PEM.
+	CA string `json:",omitempty"`
 	// LostKeys are the files of those keys and of their CAs that a control plane lacks, below templates.PKIDir.
 	LostKeys []string `json:",omitempty"`
 	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.

@@ -75,6 +75,9 @@ func (g gatherer) controlPlane(ctx context.Context) {
 // sharedKeys finds the keys that control planes share. controllers is the unit of the controller manager.
 func (g gatherer) sharedKeys(controllers string) {
 	g.facts.Signs = true
+	if g.exists(templates.PKIDir + "/" + pki.Kubernetes.KeyFile()) {
+		g.facts.CA = g.read(templates.PKIDir + "/" + pki.Kubernetes.CertFile())
+	}
 	hadKeys := g.facts.Database || g.exists(templates.UnitDir+"/"+templates.APIServerService)
 	for _, ca := range pki.Shared() {
 		files := []string{ca.KeyFile(), ca.CertFile()}

@@ -128,10 +128,15 @@ func (s *spreader) values(v value) {
 		s.texts[n] = s.each(v, n.Value)
 	}
 	for i, below := range n.Content {
-		if n.Kind == yaml.SequenceNode || i%2 == 1 {
+		if n.Kind == yaml.SequenceNode || i%2 == 1 && !isContent(v.path, n.Content[i-1]) {
 			s.values(value{v.path, below})
 		}
 	}
+}
+
+// isContent reports whether a key has the text of a file, in which [0-9] is no range.
+func isContent(entry string, key *yaml.Node) bool {
+	return strings.HasSuffix(entry, ".files") && key.Value == "content"
 }
 
 // each returns a text for each host. All ranges in it are counted side by side.

@@ -144,8 +144,8 @@ func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
 	case !r.clean(v.path):
 	case (f.Content == "") == (f.From.Path == ""):
 		r.fault(v.path, "", "a file needs exactly one of content and from")
-	case hasFile(earlier, f.Path):
-		r.fault(v.path, "remove one", "%s is given twice", f.Path)
+	case slices.ContainsFunc(earlier, func(o HostFile) bool { return o.Path != "" && nested(o.Path, f.Path) }):
+		r.fault(v.path, "remove one", "%s is given twice, or as a file and a directory", f.Path)
 	}
 	return f
 }
@@ -153,7 +153,7 @@ func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
 // smallText returns why a file cannot be shown as a difference, and undone.
 func smallText(text []byte) (problem, hint string) {
 	if len(text) > 1<<20 || !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
-		return "is not UTF-8 text of at most 1 MiB", "install programs with the hosts' package manager"
+		return "is not UTF-8 text of at most 1 MiB", "save text as UTF-8, and install programs with the hosts' package manager"
 	}
 	return "", ""
 }

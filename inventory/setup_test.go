@@ -81,3 +81,10 @@ containerd: {dropIns: [file], runtimes: {crun: {binary: /all}}}`,
 		t.Errorf("%v, %v:\n%s", s.Files, err, text)
 	}
 }
+
+func TestRangeLeavesContentAlone(t *testing.T) {
+	inv, err := parseWithFile(t, `- {name: "w-[1-2]", address: 10.0.0.2-10.0.0.3, roles: [worker], files: [{path: /a, content: "tty[1-2]"}]}`, "")
+	if err != nil || inv.Hosts[2].Setup.Files[0].Content != "tty[1-2]" {
+		t.Errorf("%v, %v", inv.Hosts, err)
+	}
+}

@@ -9,12 +9,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
 // CheckCA returns why a CA that muster has not created cannot sign for a cluster, whose API servers need a certificate.
-// Certificate and key are PEM.
-func CheckCA(cert, key []byte, apiServer Request, now time.Time) error {
+// Its certificate, the chain above it, which may be empty, and its key are PEM.
+func CheckCA(cert, chain, key []byte, apiServer Request, now time.Time) error {
 	if bytes.Contains(key, []byte("ENCRYPTED")) {
 		return errors.New("the key has a passphrase, which `openssl pkey` removes")
 	}
@@ -25,16 +26,25 @@ func CheckCA(cert, key []byte, apiServer Request, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(ca)
+	if ca.NotAfter.Before(now.AddDate(0, 0, 30)) {
+		return fmt.Errorf("it expires on %s, in less than 30 days, and the cluster stops with it", ca.NotAfter.Format(time.DateOnly))
+	}
+	file := slices.Concat(cert, chain)
+	all, err := parseCerts(file)
+	if err != nil {
+		return err
+	}
+	roots, between := x509.NewCertPool(), x509.NewCertPool()
+	roots.AddCert(all[len(all)-1])
+	between.AppendCertsFromPEM(file)
 	// Its constraints on names and usages only show when a certificate is verified.
 	for _, r := range []Request{apiServer, SuperAdmin()} {
 		leaf, err := trial(ca, signer, r, now)
 		if err == nil {
-			_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: leaf.ExtKeyUsage})
+			_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: now, KeyUsages: leaf.ExtKeyUsage})
 		}
 		if err != nil {
-			return fmt.Errorf("it cannot issue the certificate %s: %w", r.Name, err)
+			return fmt.Errorf("its certificate for %s would be invalid: %w", r.Name, err)
 		}
 	}
 	return nil

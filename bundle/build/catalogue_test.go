@@ -99,6 +99,9 @@ func TestCoreDNSHasThePluginsOfTheCorefile(t *testing.T) {
 	}
 	for _, directive := range regexp.MustCompile(`(?m)^ {8}[a-z]+`).FindAllString(corefile, -1) {
 		plugin := strings.TrimSpace(directive)
+		if plugin == "import" { // a part of the file's syntax
+			continue
+		}
 		if plugin == "prometheus" {
 			plugin = "metrics" // the one whose package has another name (plugin.cfg)
 		}

@@ -146,7 +146,7 @@ func (f *Fleet) Cluster(locked bool) (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	inv, err := inventory.Parse(strings.NewReader(string(source)))
+	inv, err := inventory.ParseIn(strings.NewReader(string(source)), f.options.Dir)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/internal/catest"
+	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/pki"
 )
 
@@ -58,6 +59,7 @@ func TestCAOfTheInventory(t *testing.T) {
 	f.beside("ca.key", ca.Key)
 	for want, change := range map[string]func(*x509.Certificate){
 		"expired":                func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) },
+		"less than 30 days":      func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour) },
 		"not an authority":       func(c *x509.Certificate) { c.IsCA = false },
 		"not permitted":          func(c *x509.Certificate) { c.PermittedDNSDomains = []string{"example.org"} },
 		"incompatible key usage": func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} },
@@ -65,6 +67,8 @@ func TestCAOfTheInventory(t *testing.T) {
 		f.beside("ca.crt", ca.Reissued(t, &root, change).Cert)
 		f.reaches(cluster.Converge{}, want)
 	}
+	f.beside("ca.crt", ca.Cert+catest.New(t, "unrelated", nil).Cert)
+	f.reaches(cluster.Converge{}, "unknown authority")
 	f.beside("ca.crt", root.Cert+ca.Cert)
 	f.reaches(cluster.Converge{}, "key belongs to another certificate")
 	f.beside("ca.crt", ca.Cert+root.Cert)
@@ -84,7 +88,9 @@ func TestCAOfTheInventory(t *testing.T) {
 	next := catest.New(t, "next", &root)
 	f.beside("ca.crt", next.Cert+root.Cert)
 	f.beside("ca.key", next.Key)
-	f.reaches(cluster.Converge{}, "muster certs rotate-ca")
+	f.reaches(cluster.Converge{}, "")
+	f.hasCA(renewed.Cert, "cp-1")
+	f.drifts("none") // or no rotation would begin
 	f.reaches(rotate, "")
 	f.hasCA(next.Cert, "cp-1", "cp-3", "w-1")
 }
@@ -110,5 +116,20 @@ func TestSetupIsUndoneAndRemoved(t *testing.T) {
 	} {
 		f.must(f.Describe(with(more)))
 		f.reaches(cluster.Converge{}, want)
+	}
+}
+
+func TestFileThatLeftTheInventory(t *testing.T) {
+	shape := fakefleet.Shape{ControlPlanes: 1, Workers: 1, More: "files: [{path: /etc/token, content: a, mode: 0600}]"}
+	f := newChanging(t, shape)
+	f.applySaved(shape)
+	shape.More = ""
+	f.applySaved(shape)
+	f.refusesUndo("a password")
+	own := f.Machine("w-1").Root + "/etc/token"
+	f.must(os.WriteFile(own, []byte("of an administrator"), 0o600))
+	f.reaches(cluster.Remove{Hosts: []string{"w-1"}, Drain: leave.Drain{Timeout: time.Minute}}, "")
+	if text, err := os.ReadFile(own); string(text) != "of an administrator" {
+		t.Errorf("after the reset: %q, %v", text, err)
 	}
 }

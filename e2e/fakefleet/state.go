@@ -74,7 +74,7 @@ func (f *Fleet) State() (State, error) {
 	}
 	for _, path := range f.api.Paths() {
 		text, err := json.Marshal(f.api.Object(path))
-		d.state["object "+path], errs = volatile.ReplaceAllString(string(text), ""), append(errs, err)
+		d.state["object "+path], errs = d.content("object "+path, path, volatile.ReplaceAllString(string(text), "")), append(errs, err)
 	}
 	return d.state, errors.Join(errs...)
 }

@@ -8,10 +8,10 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"math/rand/v2"
 	"testing"
 	"time"
 )

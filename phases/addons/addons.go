@@ -67,7 +67,7 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Pruned); return is })
 		return t, len(t.Steps) > 0
 	}
-	return t, j.NewControlPlane && j.Serves(t.Host) && t.Part != manifestsPart && t.Part != "install"
+	return t, j.NewControlPlane && j.Serves(t.Host) && !ForManifests(t)
 }
 
 // Plan first deletes what is switched off: an add-on may need its ports. Each add-on is applied

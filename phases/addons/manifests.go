@@ -27,6 +27,11 @@ const manifestsPart = "manifests"
 // workloadTimeout is how long a workload of a manifest may take to be ready, with the download of its images.
 const workloadTimeout = 10 * time.Minute
 
+// ForManifests reports whether a task is only about the inventory's manifests and charts.
+func ForManifests(t plan.Task) bool {
+	return t.Phase == Phase{}.Name() && (t.Part == manifestsPart || t.Part == "install")
+}
+
 // manifests returns the tasks that install helm, and the one that applies manifests and charts after the other tasks of the phase.
 func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, error) {
 	l := lineup{c: c, seen: make(map[step.Manifest]step.Manifest), pruned: step.ManifestsPruned{As: c.AsAdmin()}}
@@ -34,6 +39,12 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 	for _, chart := range c.Settings.Charts {
 		l.addChart(chart)
 		err = errors.Join(err, l.addFiles(chart.Manifests))
+	}
+	for _, file := range c.Network.Manifests { // a file may have moved there
+		all, _ := objects.Parse(file.Text) // phase cni reports the error
+		for _, o := range all {
+			l.pruned.Objects = append(l.pruned.Objects, l.identity(o))
+		}
 	}
 	first := c.ControlPlane().Name
 	apply := plan.Task{Host: first, Phase: p.Name(), Part: manifestsPart, Steps: append(l.steps, l.pruned), Needs: []plan.ID{coredns.Works(c)}}
@@ -71,7 +82,11 @@ type lineup struct {
 	steps    step.List
 	accepted step.ManifestsAccepted
 	pruned   step.ManifestsPruned
-	seen     map[step.Manifest]step.Manifest // by the same without File and YAML
+	seen     map[step.Manifest]step.Manifest // by identity
+}
+
+func (l *lineup) identity(o objects.Object) step.Manifest {
+	return step.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
 }
 
 func (l *lineup) addFiles(files []inventory.Attachment) error {
@@ -82,7 +97,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) error {
 		}
 		ready := step.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
 		for _, o := range all {
-			id := step.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
+			id := l.identity(o)
 			m := id
 			m.Namespace, m.File, m.YAML = o.Namespace, ready.File, o.YAML
 			if earlier, twice := l.seen[id]; twice && earlier.YAML != m.YAML {

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
+	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
@@ -51,11 +52,11 @@ func withLanes(c phases.Cluster, p plan.Plan) plan.Plan {
 	return p.RepairFirst()
 }
 
-// settingsFirst has no service of a host restarted before all programs there have accepted their settings.
+// settingsFirst has no service of a host restarted, and no inventory stored, before all programs there have accepted their settings.
 // A new host has none, and does not wait for the upload of containerd.
 func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 	checks := make(map[string][]plan.ID)
-	var common []plan.ID // of all hosts
+	var common []plan.ID // of all hosts that work
 	for _, t := range p.Tasks {
 		switch {
 		case !slices.ContainsFunc(t.Steps, step.Checks.Of):
@@ -67,8 +68,12 @@ func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 		}
 	}
 	for i, t := range p.Tasks {
-		for _, id := range slices.Concat(checks[t.Host], common) {
-			if t.Lane != "" && !slices.Contains(t.Needs, id) {
+		needs := checks[t.Host]
+		if len(common) > 0 && !slices.Contains(c.Down, t.Host) && len(c.Facts[t.Host].Installed) > 0 {
+			needs = slices.Concat(needs, common)
+		}
+		for _, id := range needs {
+			if (t.Lane != "" || backup.CopiesInventory(t)) && !slices.Contains(t.Needs, id) {
 				p.Tasks[i].Needs = append(slices.Clone(p.Tasks[i].Needs), id)
 			}
 		}

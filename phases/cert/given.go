@@ -28,17 +28,30 @@ func withOwnCA(c phases.Cluster, steps step.List) (step.List, error) {
 			continue
 		}
 		a.Cert, _ = c.OwnCA()
-		if a.CA != pki.Kubernetes || !f.Signs {
-			if a.Key = privateKey(own.Key); a.Key == "" {
-				return nil, fmt.Errorf("certificates.ca.key: %s is missing, or has no private key in PEM: it is needed until the control planes have it", own.KeyFile)
-			}
+		a.Key = privateKey(own.Key)
+		needed := a.CA != pki.Kubernetes || !f.Signs
+		if needed && a.Key == "" {
+			return nil, fmt.Errorf("certificates.ca.key: %s is missing, or has no private key in PEM: it is needed until the control planes have it", own.KeyFile)
+		}
+		if a.Key != "" && (needed || AwaitsRotation(c)) {
 			if err := checkCA(c, a); err != nil {
 				return nil, fmt.Errorf("certificates.ca: the first certificate of %s cannot be the cluster's CA: %w", own.Certificate.Path, err)
 			}
 		}
+		if !needed {
+			a.Key = ""
+		}
 		steps[i] = a
 	}
 	return steps, nil
+}
+
+// AwaitsRotation reports whether the inventory has another CA than the running cluster, which is not changing to it yet.
+func AwaitsRotation(c phases.Cluster) bool {
+	wanted, _ := c.OwnCA()
+	has := c.Facts[c.ControlPlane().Name].CA
+	same, _ := pki.CompareCAs([]byte(has), []byte(wanted))
+	return wanted != "" && has != "" && !same && !c.CARotation.Replaces(pki.Kubernetes)
 }
 
 // privateKey returns the key of a file that may have other blocks, as one of `openssl ecparam -genkey` has.
@@ -52,9 +65,10 @@ func privateKey(file secret.Text) secret.Text {
 }
 
 func checkCA(c phases.Cluster, a step.Authority) error {
+	_, chain := c.OwnCA()
 	for _, h := range c.ControlPlanes() {
 		request, err := apiServer(c, h)
-		if err = cmp.Or(err, pki.CheckCA([]byte(a.Cert), []byte(a.Key), request, c.Time)); err != nil {
+		if err = cmp.Or(err, pki.CheckCA([]byte(a.Cert), []byte(chain), []byte(a.Key), request, c.Time)); err != nil {
 			return err
 		}
 	}

@@ -255,7 +255,11 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	_, chain := c.OwnCA()
-	return append(programs.Use, kubeconfig, step.PodCAs{Chain: chain}, unit, services.ControllerManager().Step()), nil
+	run := services.ControllerManager().Step()
+	if chain != "" { // the other CAs in the file are inputs already
+		run.Inputs = append(run.Inputs, templates.PodCAsPath)
+	}
+	return append(programs.Use, kubeconfig, step.PodCAs{Chain: chain}, unit, run), nil
 }
 
 func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {

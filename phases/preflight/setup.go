@@ -59,7 +59,8 @@ func mount(c phases.Cluster, h inventory.Host, m templates.BindMount) (step.List
 	has := f.Disks[m.Where].Source
 	if has != m.What && (has != "" || f.Kubeadm != nil || c.Installed(h, program+".service")) {
 		return nil, fmt.Errorf("%s has the data of %s in %s, and the inventory has %s: muster moves no data: undo the change of dataDirs, "+
-			"or run `muster remove %[1]s` before it and `muster join %[1]s` after it", h.Name, program, cmp.Or(has, m.Where), cmp.Or(m.What, m.Where))
+			"or run `muster remove %[1]s` before it and `muster join %[1]s` after it; for the only control plane, `muster reset` and `muster restore`",
+			h.Name, program, cmp.Or(has, m.Where), cmp.Or(m.What, m.Where))
 	}
 	if m.What == "" {
 		return nil, nil
@@ -69,6 +70,6 @@ func mount(c phases.Cluster, h inventory.Host, m templates.BindMount) (step.List
 		step.Unshared{Path: m.What, Option: "dataDirs." + program},
 		step.Directory{Path: m.What, Mode: 0o700, Whole: true, Keep: true},
 		step.Directory{Path: m.Where, Mode: 0o700, Whole: true, Keep: true},
-		unit, step.Unit{Name: m.Unit()},
+		unit, step.Unit{Name: m.Unit(), Leaves: []string{m.Where}}, // which labels it: Debian's policy allows no mount on that label
 	}, err
 }

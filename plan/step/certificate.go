@@ -37,11 +37,8 @@ func (a Authority) reviewed() Step {
 
 // wanted returns the certificate for a host that has one: a renewal replaces it.
 func (a Authority) wanted(h *host.Host, cert, key []byte) ([]byte, error) {
-	switch same, renewed := pki.CompareCAs(cert, []byte(a.Cert)); {
-	case renewed:
+	if _, renewed := pki.CompareCAs(cert, []byte(a.Cert)); renewed {
 		return []byte(a.Cert), pki.MatchesCA([]byte(a.Cert), key, a.CA, h.Now())
-	case !same && a.Cert != "":
-		return nil, errors.New("the cluster has another CA than the inventory's certificates.ca: `muster certs rotate-ca` changes to it; or remove that entry")
 	}
 	return cert, nil
 }

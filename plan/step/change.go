@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // TargetKind is the kind of a Target.
@@ -92,7 +93,7 @@ func present(h *host.Host, name, owner string) (Step, error) {
 	case info.Mode()&fs.ModeSymlink != 0:
 		target, err := os.Readlink(h.Path(name))
 		return Link{Path: name, Target: target}, err
-	case !info.Mode().IsRegular() || info.Size() > maxKept || info.Mode() != info.Mode().Perm():
+	case !info.Mode().IsRegular() || info.Size() > maxKept && name != templates.InventoryFilesPath || info.Mode() != info.Mode().Perm():
 		return nil, errNoInverse
 	}
 	data, err := os.ReadFile(h.Path(name))

@@ -4,14 +4,12 @@ package step
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +19,6 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/mask"
 	hidden "github.com/muster-project/muster/internal/secret"
-	"github.com/muster-project/muster/kubernetes/objects"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -75,6 +72,8 @@ type revision struct {
 	own                 bool // muster has created it
 }
 
+func (r revision) exists() bool { return r.number > 0 && r.status != "uninstalled" }
+
 func (c Chart) last(ctx context.Context, h *host.Host) (last revision, err error) {
 	selector := url.QueryEscape("owner=helm,status!=superseded,name=" + c.Name)
 	err = kube.Each(host.Reader(ctx, h.API, c.As), kube.In(kube.Secrets, c.Namespace)+"?labelSelector="+selector, func(s labelled) {
@@ -109,10 +108,9 @@ func (c Chart) Do(ctx context.Context, h *host.Host) error { return c.DoReportin
 // DoReporting implements Reporter.
 func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string)) error {
 	h = h.WithAPI(host.RetryingAPI{API: h.API})
-	last, err := c.last(ctx, h)
-	if err == nil && last.own && strings.HasPrefix(last.status, "pending-") { // an interrupted run, after which Helm refuses all
-		err = NoObject{As: c.As, Path: kube.In(kube.Secrets, c.Namespace), Name: last.secret}.Do(ctx, h)
-		last.number--
+	last, err := c.unblock(ctx, h)
+	if err == nil && last.exists() {
+		err = c.keepsData(ctx, h)
 	}
 	if err == nil {
 		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntry(t.Releases, c.release()) })
@@ -121,19 +119,38 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 		return err
 	}
 	labels := fmt.Sprintf("--labels=%s=%s,%s=%d", sumLabel, c.sum(), revisionLabel, last.number+1)
-	err = whileReporting(report, "its pods and hooks", func() error { return c.upgrade(ctx, h, labels, "--wait", "--timeout="+c.Timeout.String()) })
+	err = whileReporting(report, "its pods and hooks", func() error {
+		_, err := c.upgrade(ctx, h, labels, "--wait", "--timeout="+c.Timeout.String())
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("%w; see `kubectl events -n %s`, correct the chart or its values, and run `muster apply`", err, c.Namespace)
 	}
 	return nil
 }
 
-func (c Chart) upgrade(ctx context.Context, h *host.Host, flags ...string) error {
-	_, err := c.helm(ctx, h, slices.Concat([]string{"upgrade", "--install", "--create-namespace", "--reset-values"}, flags, []string{c.Name}, c.Source)...)
-	return err
+// unblock returns the newest revision, after it has ended one that an interrupted run has left. Helm refuses to upgrade that.
+func (c Chart) unblock(ctx context.Context, h *host.Host) (revision, error) {
+	last, err := c.last(ctx, h)
+	switch {
+	case err != nil || !last.own || !strings.HasPrefix(last.status, "pending-"):
+		return last, err
+	case last.sum == c.sum(): // it is repeated, with its hooks
+		err = NoObject{As: c.As, Path: kube.In(kube.Secrets, c.Namespace), Name: last.secret}.Do(ctx, h)
+	default: // it is completed, so that the next one deletes its objects
+		_, err = c.helm(ctx, h, "rollback", c.Name, strconv.Itoa(last.number), "--no-hooks")
+	}
+	if err != nil {
+		return last, err
+	}
+	return c.last(ctx, h)
 }
 
-// helm runs the program with args, the archive and the values. Its files are in memory, and are deleted afterwards.
+func (c Chart) upgrade(ctx context.Context, h *host.Host, flags ...string) ([]byte, error) {
+	return c.helm(ctx, h, slices.Concat([]string{"upgrade", "--install", "--create-namespace", "--reset-values"}, flags, []string{c.Name}, c.Source)...)
+}
+
+// helm runs the program with args, and an upgrade with the archive and the values. Its files are in memory, and are deleted afterwards.
 func (c Chart) helm(ctx context.Context, h *host.Host, args ...string) ([]byte, error) {
 	dir := CheckDir + "/helm-" + rand.Text()
 	defer os.RemoveAll(h.Path(dir))
@@ -145,6 +162,9 @@ func (c Chart) helm(ctx context.Context, h *host.Host, args ...string) ([]byte, 
 		return h.Path(dir + "/" + name)
 	}
 	argv := slices.Concat([]string{"env", "-i", "HOME=" + h.Path(dir), "KUBECONFIG=" + file("kubeconfig", kubeconfig)}, c.Env, []string{helmProgram}, args)
+	if args[0] != "upgrade" {
+		c.Archive, c.Values = nil, nil
+	}
 	if c.Archive != nil {
 		argv = append(argv, file("chart.tgz", c.Archive))
 	}
@@ -160,23 +180,3 @@ func (c Chart) helm(ctx context.Context, h *host.Host, args ...string) ([]byte, 
 	}
 	return out, nil
 }
-
-// removable reports whether the release exists. The error is also that of one whose removal would delete data.
-func (c Chart) removable(ctx context.Context, h *host.Host) (bool, error) {
-	if last, err := c.last(ctx, h); err != nil || last.number == 0 || last.status == "uninstalled" {
-		return false, err
-	}
-	text, err := c.helm(ctx, h, "get", "manifest", c.Name)
-	all, errParse := objects.Parse(string(text))
-	for _, o := range all {
-		if holdsData(strings.ToLower(o.Kind)+"s") && !keptByHelm.MatchString(o.YAML) {
-			err = fmt.Errorf("it would delete the %s %s, which may hold data", o.Kind, o.Name)
-		}
-	}
-	if err = cmp.Or(err, errParse); err != nil {
-		return false, fmt.Errorf("uninstall %s: %w: add the chart to the inventory again, or run `helm uninstall %s -n %s`", c.release(), err, c.Name, c.Namespace)
-	}
-	return true, nil
-}
-
-var keptByHelm = regexp.MustCompile(`(?m)^[^#\n]*helm\.sh/resource-policy["']?: ["']?keep\b`)

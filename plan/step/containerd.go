@@ -66,7 +66,7 @@ func (c ContainerdAccepted) Do(ctx context.Context, h *host.Host) error {
 	others = slices.DeleteFunc(others, func(name string) bool { return name == h.Path(templates.InventoryDropInPath) })
 	if c.DropIn != "" {
 		if err := c.checkOwn(ctx, h); err != nil {
-			return fmt.Errorf("containerd does not accept the inventory's containerd.dropIns: %w; correct them and run the same command again", err)
+			return fmt.Errorf("containerd does not accept the inventory's containerd.dropIns: %w", err)
 		}
 	}
 	if c.DropIn != "" || len(others) > 0 {

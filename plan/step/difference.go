@@ -129,8 +129,11 @@ func (c change) texts(content string) (text, masked string) {
 	if reformatted(c.Name) {
 		content = canonicalTOML(content)
 	}
-	// This file has whole manifests in one line of JSON, in which package mask does not find their Secrets.
-	if c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
+	if c.Name == templates.InventoryFilesPath {
+		content, _, _ = strings.Cut(content, `"contents":`) // in base64, where package mask finds no secret
+	}
+	// These have whole files in one line of JSON, in which package mask does not find their Secrets.
+	if c.Name == formerFiles || c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
 		return content, mask.Masked + "\n"
 	}
 	if _, is := c.back.(Object); !is {

@@ -61,15 +61,15 @@ func editsOf(ctx context.Context, h *host.Host, s Step) []edit {
 // returns a warning for each.
 func KeepEdits(ctx context.Context, h *host.Host, s Step) (warnings []string, err error) {
 	for _, e := range editsOf(ctx, h, s) {
-		text := e.what + ", which is undone"
+		text := e.what + "; this run undoes that"
 		if e.content != "" {
 			saved := fmt.Sprintf("%s/%s.%.8s", editsDir, path.Base(e.name), checksum("%s", e.content))
 			if err := h.WriteFile(saved, 0o600, "", strings.NewReader(e.content)); err != nil {
 				return nil, fmt.Errorf("keep a copy of %s: %w", e.name, err)
 			}
-			text += "; the host has a copy in " + saved
+			text += ", and keeps a copy on the host in " + saved
 		}
-		warnings = append(warnings, text+": "+e.place)
+		warnings = append(warnings, text+". For a lasting change, "+e.place)
 	}
 	return warnings, nil
 }
@@ -78,11 +78,11 @@ func KeepEdits(ctx context.Context, h *host.Host, s Step) (warnings []string, er
 func describeEdits(ctx context.Context, h *host.Host, s Step) string {
 	var text strings.Builder
 	for _, e := range editsOf(ctx, h, s) {
-		line := e.what + ", which `muster apply` undoes"
+		line := e.what + "; `muster apply` undoes that"
 		if e.content != "" {
-			line += "; it keeps a copy in " + editsDir
+			line += ", and keeps a copy in " + editsDir
 		}
-		text.WriteString(remark(line + ": " + e.place))
+		text.WriteString(remark(line + ". For a lasting change, " + e.place))
 	}
 	return text.String()
 }
@@ -112,7 +112,7 @@ func placeOf(name string) string {
 			return p.place
 		}
 	}
-	return "change the inventory or its files instead (docs/integrations.md)"
+	return "edit the inventory or its files (docs/integrations.md)"
 }
 
 // conflicting matches a manager in the API server's answer to an apply

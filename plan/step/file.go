@@ -9,12 +9,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/atomicfile"
-	"github.com/muster-project/muster/templates"
 )
 
 // File writes a file with the given content, mode and owner. Data is not secret: plans are
@@ -31,9 +29,6 @@ type File struct {
 var _ = declare[File]("file", inverted)
 
 func (f File) reviewed() Step {
-	if f.Path == templates.InventoryFilesPath {
-		f.Data, _, _ = strings.Cut(f.Data, `"contents":`) // in base64, where package mask finds no secret
-	}
 	if !isPublic(f.Mode) {
 		_, f.Data = change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
 	}
@@ -85,7 +80,7 @@ type Directory struct {
 	Mode  fs.FileMode
 	Owner string
 	Whole bool
-	// Keep is set if an existing directory keeps its mode and owner.
+	// Keep is set if an existing directory keeps its mode and owner, and a new one the SELinux label of its parent.
 	Keep bool `json:",omitempty"`
 }
 

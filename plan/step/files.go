@@ -26,7 +26,7 @@ var _ = declare[Files]("files", inverted)
 // formerFiles has the step that restores each of them, by its path.
 const formerFiles = "/var/lib/muster/files.json"
 
-func (f Files) String() string { return fmt.Sprintf("files of the inventory (%d)", len(f.All)) }
+func (Files) String() string { return "files of the inventory" }
 
 // Touches returns the files.
 func (f Files) Touches() []Touch {
@@ -63,6 +63,25 @@ func (f Files) changes(ctx context.Context, h *host.Host) ([]change, error) {
 		all = append(all, change{Target: c.Target, back: c.back})
 	}
 	return all, errors.Join(err, errNote)
+}
+
+// undoOn treats a private file as a password.
+func (f Files) undoOn(ctx context.Context, h *host.Host) Reason {
+	all, _ := f.changes(ctx, h) // Invert reports the error
+	if slices.ContainsFunc(all, func(c change) bool { _, existed := c.back.(File); return existed && c.before == mask.Masked }) {
+		return ReasonKeys
+	}
+	return inverted
+}
+
+// Released returns the paths that a step is about to restore for good, and that a reset has to leave alone.
+func Released(h *host.Host, s Step) []string {
+	f, is := s.(Files)
+	if !is {
+		return nil
+	}
+	former, _ := readFormerFiles(h) // Do reports the error
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(former)), f.has)
 }
 
 func isPrivate(s Step) bool {
@@ -133,7 +152,7 @@ func (f Files) saveFormer(h *host.Host) (map[string]List, error) {
 		}
 		back, err := present(h, file.Path, "")
 		if err != nil {
-			return nil, fmt.Errorf("replace %s: %w: muster only replaces links and text files of root up to 1 MiB: move it away, or choose another path", file.Path, err)
+			return nil, fmt.Errorf("replace %s: %w: it is a directory, or no text file of root up to 1 MiB: correct the path, or move that file away", file.Path, err)
 		}
 		former[file.Path] = List{back}
 	}

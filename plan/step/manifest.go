@@ -98,6 +98,9 @@ func (m Manifest) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if host.IsNotFound(err) { // its namespace
 		return false, nil
 	}
+	if !done && err == nil && o.expires() {
+		return o.hasRun(ctx, h)
+	}
 	return done, err
 }
 

@@ -65,7 +65,7 @@ func (a ManifestsAccepted) refusal(ctx context.Context, h *host.Host) (string, e
 		if last, err := c.last(ctx, h); err != nil || last.sum == c.sum() || !mayExist(h, helmProgram) {
 			continue
 		}
-		if err := c.upgrade(ctx, h, "--dry-run=server"); err != nil && !notYet.MatchString(err.Error()) {
+		if _, err := c.upgrade(ctx, h, "--dry-run=server"); err != nil && !notYet.MatchString(err.Error()) {
 			return fmt.Sprintf("%s: %v", c, err), nil
 		}
 	}

@@ -9,8 +9,10 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // ManifestsPruned deletes the objects and releases that the inventory has installed and no longer has. It deletes no data:
@@ -93,31 +95,49 @@ func (p ManifestsPruned) Do(ctx context.Context, h *host.Host) error {
 		}
 	}
 	return changeTracked(ctx, h, p.As, func(t *tracked) {
-		*t = tracked{withoutEntries(t.Created, former.Created...), withoutEntries(t.Pending, former.Created...), withoutEntries(t.Releases, former.Releases...)}
+		t.Created, t.Pending = withoutEntries(t.Created, former.Created...), withoutEntries(t.Pending, former.Created...)
+		t.Releases = withoutEntries(t.Releases, former.Releases...)
 	})
 }
 
-// remove deletes an object, unless another client has created it again or applies it too, as Helm and Flux do.
+// finalizerTimeout is how long the controller of an object may take to release it.
+const finalizerTimeout = 3 * time.Minute
+
+// remove deletes an object, and waits for that: its controller may be the next one.
 func (p ManifestsPruned) remove(ctx context.Context, h *host.Host, object string) error {
-	var o struct {
-		Metadata struct {
-			ManagedFields []struct{ Manager, Operation, Subresource string }
-		}
-	}
-	if err := getObject(ctx, h, p.As, object, &o); err != nil || holdsData(collection(object)) {
+	var o struct{ Metadata ownership }
+	if err := getObject(ctx, h, p.As, object, &o); err != nil || holdsData(collection(object)) || o.Metadata.shared() {
 		return err
 	}
-	own := false
-	for _, f := range o.Metadata.ManagedFields {
+	if _, err := h.API.Call(ctx, p.As, host.Call{Method: http.MethodDelete, Path: object + "?propagationPolicy=Background"}); err != nil { // also the pods of a Job
+		return err
+	}
+	deleted := o.Metadata.UID
+	return poll.Within(ctx, finalizerTimeout, silently, func(ctx context.Context) (string, error) {
+		if err := getObject(ctx, h, p.As, object, &o); err != nil || o.Metadata.UID != deleted {
+			return "", err
+		}
+		return "it is still terminating: see its finalizers, and run `muster apply` again", nil
+	})
+}
+
+// ownership is the part of an object's metadata that shows who manages it.
+type ownership struct {
+	UID           string
+	Annotations   map[string]string
+	ManagedFields []struct{ Manager, Operation, Subresource string }
+}
+
+// shared reports whether another client applies the object too, or has created it again.
+func (o ownership) shared() bool {
+	own := len(o.ManagedFields) == 0 // as an object with only a name has
+	for _, f := range o.ManagedFields {
 		if f.Manager == manifestsRecord {
 			own = true
 		} else if f.Operation == "Apply" && f.Subresource == "" {
-			return nil
+			return true
 		}
 	}
-	if !own && len(o.Metadata.ManagedFields) > 0 { // an object with only a name has no manager
-		return nil
-	}
-	_, err := h.API.Call(ctx, p.As, host.Call{Method: http.MethodDelete, Path: object + "?propagationPolicy=Background"}) // also the pods of a Job
-	return err
+	// These are of clients without server-side apply, such as Argo CD.
+	return !own || o.Annotations["kubectl.kubernetes.io/last-applied-configuration"] != "" || o.Annotations["meta.helm.sh/release-name"] != ""
 }

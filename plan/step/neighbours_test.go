@@ -69,7 +69,7 @@ func TestEditIsReportedAndKept(t *testing.T) {
 		t.Errorf("plan: %s", got)
 	}
 	warning := execute(w, file)
-	if got := w.Read(regexp.MustCompile(`/var/lib/muster/edits/[^:]+`).FindString(warning)); got != "maxPods: 3\n" {
+	if got := w.Read(regexp.MustCompile(`/var/lib/muster/edits/\S+\w`).FindString(warning)); got != "maxPods: 3\n" {
 		t.Errorf("%s: the copy is %q", warning, got)
 	}
 	w.Remove(file.Path)

@@ -122,8 +122,9 @@ func restorecon(ctx context.Context, h *host.Host, names []string, flags ...stri
 // directories that it has created for them. They have the label of their parent until then.
 func Relabel(h *host.Host, s Step) func(context.Context) error {
 	var names []string
+	dir, _ := s.(Directory)
 	for _, t := range s.Touches() {
-		if t.Kind != TouchPath || !SELinuxEnabled(h) {
+		if t.Kind != TouchPath || dir.Keep || !SELinuxEnabled(h) {
 			continue
 		}
 		for _, parent := range missingDirs(h, filepath.Dir(t.Name)) {

@@ -71,6 +71,9 @@ func (m Module) Touches() []Touch { return nil }
 // Done checks the probe, which works for built-in features too.
 func (m Module) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if m.Probe == "" {
+		if loaded, err := exists(h, "/sys/module/"+strings.ReplaceAll(m.Name, "-", "_")); loaded || err != nil {
+			return loaded, err
+		}
 		commands, missing := h.Exec.Run(ctx, nil, "modprobe", "--dry-run", "--verbose", m.Name) // Do reports why it fails
 		return missing == nil && len(commands) == 0, ctx.Err()
 	}
@@ -86,6 +89,9 @@ func (m Module) Done(ctx context.Context, h *host.Host) (bool, error) {
 func (m Module) Do(ctx context.Context, h *host.Host) error {
 	if _, err := h.Exec.Run(ctx, nil, "modprobe", m.Name); err != nil {
 		return fmt.Errorf("%w: the kernel has neither a module %s nor the feature built in; install a kernel that has it", err, m.Name)
+	}
+	if loaded, _ := m.Done(ctx, h); m.Probe == "" && !loaded {
+		return fmt.Errorf("modprobe has not loaded it: remove the rule `install %s` from /etc/modprobe.d", m.Name)
 	}
 	return nil
 }

@@ -24,17 +24,19 @@ type tracked struct {
 	Created  []string // paths of the objects that did not exist before, oldest first
 	Pending  []string // paths of workloads that have not been ready since their change
 	Releases []string // namespace/name
+	Jobs     []string // checksums of the Jobs that delete themselves
 }
 
 func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
 	var record struct {
-		Data struct{ Created, Pending, Releases string }
+		Data struct{ Created, Pending, Releases, Jobs string }
 	}
 	err := getObject(ctx, h, as, kube.SystemConfigMaps+"/"+manifestsRecord, &record)
 	if host.IsNotFound(err) {
 		err = nil
 	}
-	return tracked{strings.Fields(record.Data.Created), strings.Fields(record.Data.Pending), strings.Fields(record.Data.Releases)}, err
+	d := record.Data
+	return tracked{strings.Fields(d.Created), strings.Fields(d.Pending), strings.Fields(d.Releases), strings.Fields(d.Jobs)}, err
 }
 
 // changeTracked is called by one task at a time.
@@ -44,14 +46,14 @@ func changeTracked(ctx context.Context, h *host.Host, as host.Credentials, chang
 		return err
 	}
 	change(&t)
-	text := fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {created: %q, pending: %q, releases: %q}}",
-		manifestsRecord, strings.Join(t.Created, "\n"), strings.Join(t.Pending, "\n"), strings.Join(t.Releases, "\n"))
+	text := fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {created: %q, pending: %q, releases: %q, jobs: %q}}",
+		manifestsRecord, strings.Join(t.Created, "\n"), strings.Join(t.Pending, "\n"), strings.Join(t.Releases, "\n"), strings.Join(t.Jobs, "\n"))
 	return Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: text}.Do(ctx, h)
 }
 
 // track records an object that is about to be applied.
 func track(ctx context.Context, h *host.Host, o Object) error {
-	absent, err := NoObject{As: o.As, Path: o.Path, Name: o.Name}.Done(ctx, h)
+	absent, err := o.absent(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -62,7 +64,25 @@ func track(ctx context.Context, h *host.Host, o Object) error {
 		if awaited.MatchString(o.Path) {
 			t.Pending = withEntry(t.Pending, o.url(""))
 		}
+		if o.expires() {
+			t.Jobs = withEntry(t.Jobs, checksum("%s", o.YAML))
+		}
 	})
+}
+
+func (o Object) absent(ctx context.Context, h *host.Host) (bool, error) {
+	return NoObject{As: o.As, Path: o.Path, Name: o.Name}.Done(ctx, h)
+}
+
+// expires reports whether the object is a Job that is deleted after its end.
+func (o Object) expires() bool {
+	return o.Manager == manifestsRecord && path.Base(o.Path) == "jobs" && strings.Contains(o.YAML, "ttlSecondsAfterFinished")
+}
+
+// hasRun reports whether a Job that expires has been waited for, so that it is not created again.
+func (o Object) hasRun(ctx context.Context, h *host.Host) (bool, error) {
+	t, err := readTracked(ctx, h, o.As)
+	return slices.Contains(t.Jobs, checksum("%s", o.YAML)) && slices.Contains(t.Created, o.url("")) && !slices.Contains(t.Pending, o.url("")), err
 }
 
 func withEntry(list []string, entry string) []string {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,9 @@ func withHelm(w world, manifest string) step.Chart {
 				next++
 			}
 			addRevision(w, next, "deployed", fmt.Sprintf("muster-checksum: %q, muster-revision: %q", m[1], m[2]))
+		}
+		if slices.Contains(argv, "--output=json") {
+			return `{"manifest": ""}`, nil
 		}
 		return manifest, nil
 	}
@@ -84,6 +88,8 @@ func TestPruningDeletesOnlyWhatItMay(t *testing.T) {
 	w.API.Add("/api/v1/namespaces/default/services/older", "spec: {}")
 	execute(w, listed(w, "v1", "Service", "older"))
 	execute(w, listed(w, "v1", "Service", "removed"))
+	execute(w, listed(w, "v1", "Service", "synced"))
+	w.API.Set("/api/v1/namespaces/default/services/synced", "{}", "metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration")
 	execute(w, listed(w, "v1", "PersistentVolumeClaim", "data"))
 	execute(w, listed(w, "example.org/v1beta1", "Widget", "promoted"))
 	execute(w, step.ManifestsPruned{Objects: []step.Manifest{listed(w, "example.org/v1", "Widget", "promoted")}})
@@ -91,16 +97,20 @@ func TestPruningDeletesOnlyWhatItMay(t *testing.T) {
 	for _, object := range w.API.Paths() {
 		left = append(left, path.Base(object))
 	}
-	if got := strings.Join(left, " "); got != "data older muster-manifests promoted" {
+	if got := strings.Join(left, " "); got != "data older synced muster-manifests promoted" {
 		t.Error(got)
 	}
 }
 
-func TestReleaseWithDataIsNotUninstalled(t *testing.T) {
+func TestReleaseKeepsItsData(t *testing.T) {
 	for annotation, removes := range map[string]bool{"a: b": false, `"helm.sh/resource-policy": keep`: true} {
 		w := steptest.New(t)
 		chart := withHelm(w, "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: {"+annotation+"}}}")
 		execute(w, chart)
+		execute(w, listed(w, "v1", "PersistentVolumeClaim", "data"))
+		if err := chart.Do(t.Context(), w.Host); (err == nil) != removes {
+			t.Errorf("%s: an upgrade without the claim: %v", annotation, err)
+		}
 		err := step.ManifestsPruned{As: chart.As}.Do(t.Context(), w.Host)
 		if calls := strings.Join(w.Exec.Calls(), "\n"); (err == nil) != removes || strings.Contains(calls, "helm uninstall") != removes {
 			t.Errorf("%s: %v\n%s", annotation, err, calls)
@@ -125,4 +135,16 @@ func TestWorkloadsAreWaitedFor(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestExpiredJobDoesNotRunAgain(t *testing.T) {
+	w := steptest.New(t)
+	job := listed(w, "batch/v1", "Job", "migrate")
+	job.YAML += "\nspec: {ttlSecondsAfterFinished: 0}"
+	execute(w, job)
+	execute(w, step.NoObject{Path: kube.In(kube.Jobs, "default"), Name: job.Name})
+	execute(w, step.ManifestsReady{Objects: []step.Manifest{job}, Timeout: time.Minute})
+	done(t, w, job, true)
+	job.YAML += "\n# next version"
+	done(t, w, job, false)
 }

@@ -30,6 +30,18 @@ func NoteWritten(h *host.Host, s Step) {
 	}
 }
 
+// NoteDone is called for a step that had nothing to change. An interrupted run may have written its file, and no note.
+func NoteDone(h *host.Host, s Step) {
+	if f, is := s.(File); is && !f.Keep {
+		if reformatted(f.Path) {
+			f.Data = canonicalTOML(f.Data)
+		}
+		if checksum("%s", f.Data) != writtenSum(h, f.Path) && mayExist(h, JournalPath) {
+			noteWritten(h, f.Path)
+		}
+	}
+}
+
 func noteWritten(h *host.Host, name string) {
 	note := h.Path(writtenPath(name))
 	if !isFile(h.Path(name)) {
