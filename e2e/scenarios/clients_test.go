@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -40,7 +39,7 @@ func TestClients(t *testing.T) {
 	u.muster(t, "init")
 	u.muster(t, "sample") // which has the image of the chart
 	for _, m := range []string{"cp-1", "w-1"} {
-		if found := u.on(t, m, "find / -xdev -type f '(' -name helm -o -name k9s -o -name crictl ')'"); found != "" {
+		if found := u.on(t, m, "find / -xdev -type f '(' -name helm -o -name k9s ')'"); found != "" {
 			t.Errorf("%s has received %s", m, found)
 		}
 	}
@@ -106,25 +105,16 @@ func (u *user) k9sShows(t *testing.T, pods ...string) {
 	}
 }
 
-// crictlFinds copies crictl to a machine, and finds a pod, its image and its log with it.
+// crictlFinds finds a pod, its image and its log on a machine.
 func (u *user) crictlFinds(t *testing.T, machine, pod, log string) {
 	t.Helper()
-	program, err := os.Open(filepath.Join(u.dir, "crictl"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer program.Close()
-	if err := u.lab.Stream(t.Context(), machine, "cat >crictl && chmod +x crictl", program, io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	u.on(t, machine, "./crictl config --set runtime-endpoint=unix:///run/containerd/containerd.sock")
 	for arguments, want := range map[string]string{
 		"pods --state ready": pod,
 		"ps --all":           pod,
 		"images":             "muster.local/agnhost",
-		"logs $(./crictl ps --quiet --name greeter)": log,
+		"logs $(crictl ps --quiet --name greeter)": log,
 	} {
-		got := u.on(t, machine, "./crictl "+arguments+" 2>&1")
+		got := u.on(t, machine, "crictl "+arguments+" 2>&1")
 		if !slices.Contains(strings.Fields(got), want) || strings.Contains(got, "level=warning") {
 			t.Errorf("crictl %s: want %s and no warning, got\n%s", arguments, want, got)
 		}
