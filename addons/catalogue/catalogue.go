@@ -146,6 +146,10 @@ func All() []Addon {
 				booleanOption("mirror", true),
 			},
 		},
+		{
+			Name: "vpa", About: "VerticalPodAutoscalers: pods request what they use; needs metrics-server",
+			Images: []Image{{"vertical-pod-autoscaler", ControlPlanes}}, Kinds: "vertical-pod-autoscaler-kinds", Serving: []string{"vpa-webhook"},
+		},
 	}
 }
 

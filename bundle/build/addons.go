@@ -24,6 +24,8 @@ func addons() []recipe {
 		addonImage("node-exporter", nodeExporterVersion, "github.com/prometheus/node_exporter", ".", "github.com/prometheus/common/version.Version"),
 		addonImage("metrics-server", metricsServerVersion, "sigs.k8s.io/metrics-server", "sigs.k8s.io/metrics-server/cmd/metrics-server", "k8s.io/client-go/pkg/version.gitVersion"),
 		traefik(),
+		verticalAutoscaler(),
+		verticalAutoscalerKinds(),
 		victoriaLogs("victoria-logs", "receiver"),
 		vlagent(),
 	}
@@ -94,6 +96,29 @@ func ownProgram(name, version, module string) recipe {
 	r := addonImage(name, version, module, ".", "")
 	r.makers = []maker{goBuild{dir: "bundle/modules/" + name, programs: []program{{name, "."}}}}
 	return r
+}
+
+const verticalName, verticalModule = "vertical-pod-autoscaler", "k8s.io/autoscaler/vertical-pod-autoscaler"
+
+// verticalAutoscaler has the recommender under the name of the image, and two more programs.
+func verticalAutoscaler() recipe {
+	r := ownProgram(verticalName, verticalVersion, verticalModule)
+	programs := []program{{verticalName, verticalModule + "/pkg/recommender"}}
+	for _, name := range []string{"updater", "admission-controller"} {
+		programs = append(programs, program{name, verticalModule + "/pkg/" + name})
+		r.image.Layers = append(r.image.Layers, layer{{Path: "/" + name, File: name}})
+	}
+	r.makers = []maker{goBuild{dir: "bundle/modules/" + verticalName, programs: programs}}
+	return r
+}
+
+func verticalAutoscalerKinds() recipe {
+	return recipe{
+		name: verticalName + "-kinds", version: verticalVersion, group: bundle.Addon, license: "Apache-2.0",
+		module:  verticalModule + "@v" + verticalVersion,
+		makers:  []maker{moduleKinds{moduleTree{dir: "bundle/modules/" + verticalName, module: verticalModule, path: "deploy/vpa-v1-crd-gen.yaml"}}},
+		diskMiB: 50,
+	}
 }
 
 // victoriaLogs returns the recipe for an image with a program of VictoriaLogs and one of muster's.

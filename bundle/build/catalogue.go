@@ -32,6 +32,7 @@ const (
 	nodeExporterVersion     = "1.13.1"
 	prometheusVersion       = "0.316.0"
 	traefikVersion          = "3.7.13"
+	verticalVersion         = "1.7.3"
 	victoriaLogsVersion     = "1.52.2"
 
 	crictlVersion = "1.37.0"

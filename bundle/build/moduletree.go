@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/muster-project/muster/kubernetes/objects"
 )
 
 // moduleTree copies a directory of a Go module: files that its project has built and committed.
@@ -71,4 +73,24 @@ func (m moduleFiles) make(ctx context.Context, w *workshop, dir string) error {
 		}
 	}
 	return nil
+}
+
+// moduleKinds writes each CustomResourceDefinition of the file at path to one of its own, GROUP_PLURAL.yaml.
+type moduleKinds struct{ moduleTree }
+
+func (m moduleKinds) make(ctx context.Context, w *workshop, dir string) error {
+	module, err := w.moduleDir(ctx, filepath.Join(w.source, m.dir), m.module)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(filepath.Join(module, m.path))
+	if err != nil {
+		return err
+	}
+	all, err := objects.Parse(string(text))
+	for _, o := range all {
+		plural, group, _ := strings.Cut(o.Name, ".")
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, group+"_"+plural+".yaml"), []byte(o.YAML), 0o644))
+	}
+	return err
 }

@@ -47,6 +47,7 @@ func Built() Bundle {
 	b.add("cni-plugins", "bridge", "host-local", "loopback", "portmap")
 	b.add("flannel", "flanneld", "flannel")
 	b.add("cert-manager-kinds", "acme.cert-manager.io_challenges.yaml", "cert-manager.io_issuers.yaml")
+	b.add("vertical-pod-autoscaler-kinds", "autoscaling.k8s.io_verticalpodautoscalers.yaml")
 	for _, image := range append(catalogue.Images(catalogue.Names()...), "pause", "coredns", "agnhost") {
 		b.add(image, image+".tar")
 		a := b[image]
