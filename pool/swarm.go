@@ -130,17 +130,19 @@ func (s *swarm) open(c *Conn, m *member) (protocol.Sharing, error) {
 			default: // only the first one counts
 			}
 		})
+		close(answers) // an answer is received before the end, also when both have arrived
 	}()
 	watched, _, stop := watch(s.life, s.pool.timeout(answerTimeout), "call "+string(protocol.OpShare))
 	defer stop()
 	select {
-	case state := <-answers:
+	case state, ok := <-answers:
+		if !ok {
+			return state, cmp.Or(<-ended, errors.New("it has ended the call"))
+		}
 		if len(state.Key) != sha256.Size {
 			return state, errors.New("it has sent no valid key")
 		}
 		return state, nil
-	case err := <-ended:
-		return protocol.Sharing{}, cmp.Or(err, errors.New("it has ended the call"))
 	case <-watched.Done():
 		return protocol.Sharing{}, context.Cause(watched)
 	}
