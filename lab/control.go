@@ -52,20 +52,24 @@ func (l *Lab) start(ctx context.Context, ns netns.NsHandle, m machineRecord) err
 		return err
 	}
 	if state == Paused {
-		return l.driver.Resume(p)
+		return l.driverOf(m).Resume(p)
 	}
 	if err := l.reap(ctx, ns, m); err != nil {
 		return err
 	}
-	err = onThread(ns, m.Core, func() error {
-		p, err = l.driver.Start(ctx, l.launch(m))
+	core := m.Core
+	if m.system().emulated { // QEMU does not suffer from being moved
+		core = -1
+	}
+	err = onThread(ns, core, func() error {
+		p, err = l.driverOf(m).Start(ctx, l.launch(m))
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	if err := p.save(path); err != nil {
-		return errors.Join(err, l.driver.Kill(ctx, p))
+		return errors.Join(err, l.driverOf(m).Kill(ctx, p))
 	}
 	return nil
 }
@@ -161,7 +165,7 @@ func (l *Lab) Stop(ctx context.Context, name string) error {
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, powerOffWithin, fmt.Errorf("not within %v: kill it", powerOffWithin))
 		defer cancel()
-		if err := l.driver.PowerOff(ctx, l.launch(m), p); err != nil {
+		if err := l.driverOf(m).PowerOff(ctx, l.launch(m), p); err != nil {
 			return err
 		}
 		return p.wait(ctx)
@@ -171,7 +175,7 @@ func (l *Lab) Stop(ctx context.Context, name string) error {
 // Kill switches a machine off: data that it has not synced is lost.
 func (l *Lab) Kill(ctx context.Context, name string) error {
 	return l.onMachine(ctx, name, "kill", func(m machineRecord, p Process) error {
-		if err := l.driver.Kill(ctx, p); err != nil {
+		if err := l.driverOf(m).Kill(ctx, p); err != nil {
 			return err
 		}
 		return l.withNamespace(func(ns netns.NsHandle) error { return l.reap(ctx, ns, m) })
@@ -189,12 +193,12 @@ func (l *Lab) Erase(ctx context.Context, name string) error {
 
 // Pause freezes a machine without loss of data.
 func (l *Lab) Pause(ctx context.Context, name string) error {
-	return l.onMachine(ctx, name, "pause", func(_ machineRecord, p Process) error { return l.driver.Pause(ctx, p) })
+	return l.onMachine(ctx, name, "pause", func(m machineRecord, p Process) error { return l.driverOf(m).Pause(ctx, p) })
 }
 
 // Resume continues a paused machine.
 func (l *Lab) Resume(ctx context.Context, name string) error {
-	return l.onMachine(ctx, name, "resume", func(_ machineRecord, p Process) error { return l.driver.Resume(p) })
+	return l.onMachine(ctx, name, "resume", func(m machineRecord, p Process) error { return l.driverOf(m).Resume(p) })
 }
 
 // Cut disconnects a machine from the lab's network.

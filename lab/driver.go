@@ -5,6 +5,11 @@ package lab
 import (
 	"context"
 	"net/netip"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // driver runs machines of one kind. Its methods identify a machine by the process
@@ -47,3 +52,65 @@ const (
 	consoleFile = "console.log"
 	processFile = "process.json"
 )
+
+func (l *Lab) driverOf(m machineRecord) driver {
+	if m.system().emulated {
+		return qemu{}
+	}
+	return l.driver
+}
+
+// kernelArguments are those of all drivers. Words that the kernel does not know stay in /proc/cmdline, where
+// guest/init reads them.
+func (m launch) kernelArguments() []string {
+	args := append(m.System.kernelArguments(), "net.ifnames=0")
+	if m.System.network != byInit {
+		return args
+	}
+	return append(args,
+		"muster.address="+m.Address.String(),
+		"muster.gateway="+m.Gateway.String(),
+		"muster.address6="+m.Address6.String(),
+		"muster.gateway6="+m.Gateway6.String(),
+	)
+}
+
+// start starts the machine's process in its directory.
+func (m launch) start(cmd *exec.Cmd) (Process, error) {
+	console, err := os.OpenFile(m.Console, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return Process{}, err
+	}
+	defer console.Close() //nolint:errcheck // the machine has its own descriptor
+	cmd.Dir, cmd.Stdout, cmd.Stderr = m.Dir, console, console
+	return startDetached(cmd)
+}
+
+// startDetached starts a process that outlives this one and that a Ctrl-C in
+// this terminal does not reach.
+func startDetached(cmd *exec.Cmd) (Process, error) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return Process{}, err
+	}
+	p, err := identify(cmd.Process.Pid)
+	go cmd.Wait() //nolint:errcheck // only so that it is no zombie while this process lives
+	return p, err
+}
+
+// signaled is the part of a driver that needs only signals.
+type signaled struct{}
+
+func (signaled) Kill(ctx context.Context, p Process) error {
+	if err := p.signal(unix.SIGKILL); err != nil {
+		return err
+	}
+	return p.wait(ctx)
+}
+
+// Pause stops only the kernel's process. UML's traced children run into their
+// next system call and wait there; a SIGSTOP of their own would reach the
+// kernel as an unexpected signal and end the machine.
+func (signaled) Pause(ctx context.Context, p Process) error { return p.stop(ctx) }
+
+func (signaled) Resume(p Process) error { return p.signal(unix.SIGCONT) }

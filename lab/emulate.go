@@ -32,9 +32,9 @@ type Emulation struct {
 
 const emulator = "qemu-system-x86_64"
 
-// EmulatorPackages lists the Debian packages that Emulate needs beyond those
-// of [Packages].
-func EmulatorPackages() []string { return []string{"qemu-system-x86", "xz-utils"} }
+// EmulatorPackages lists the Debian packages that Emulate and the system "emulated" need
+// beyond those of [Packages].
+func EmulatorPackages() []string { return []string{"qemu-system-x86", "qemu-utils", "xz-utils"} }
 
 // ErrExit reports a program in an emulated machine whose exit code was not 0.
 var ErrExit = errors.New("the program failed")

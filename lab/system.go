@@ -37,6 +37,7 @@ type system struct {
 	password bool // sudo asks for SudoPassword
 	swap     bool
 	xfs      bool
+	emulated bool // QEMU runs it, with the kernel of its packages
 }
 
 // networkManager is the program that configures a machine's interface.
@@ -65,6 +66,7 @@ func systems() []system {
 		},
 		{name: "hardened", suite: "bookworm", packages: []string{"sudo"}, without: []string{"curl"}},
 		{name: "next", suite: "testing", packages: []string{"rust-coreutils", "sudo", "sudo-rs"}, password: true},
+		{name: "emulated", suite: "trixie", packages: []string{debianKernelPackage, "sudo", "zstd"}, emulated: true},
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,6 +16,7 @@ import (
 // uml runs machines as User Mode Linux: the kernel is an ordinary process and
 // each program in the machine is a traced child of it.
 type uml struct {
+	signaled
 	memory string // directory on a tmpfs that takes the machines' memory
 	room   uint64 // bytes that it can take
 }
@@ -44,15 +44,14 @@ func newUML() (uml, error) {
 // machine's directory: a socket's whole path must fit into 108 bytes.
 const umlSockets = "uml"
 
-// umlArguments is the machine's command line. Words that the kernel does not
-// know stay in /proc/cmdline, where guest/init reads them. The image's path is
+// umlArguments is the machine's command line. The image's path is
 // relative because the absolute one may hold commas and spaces.
 func umlArguments(m launch) ([]string, error) {
 	base, err := filepath.Rel(m.Dir, m.Base)
 	if err != nil {
 		return nil, err
 	}
-	args := append([]string{
+	return append([]string{
 		"umid=" + m.Name,
 		"uml_dir=" + umlSockets,
 		"mem=" + strconv.Itoa(m.MemoryMiB) + "M",
@@ -63,7 +62,6 @@ func umlArguments(m launch) ([]string, error) {
 		// Without gro large segments are dropped and transfers hang.
 		"vec0:transport=tap,ifname=" + m.Tap + ",depth=128,gro=1,mac=" + m.MAC,
 		"con=null", "con0=null,fd:1", "ssl=null",
-		"net.ifnames=0",
 		// With timers of a microsecond's resolution, the monitor thread of each Go
 		// program (runtime.sysmon) wakes up hundreds of times a second, which took five
 		// times as much of a machine as etcd and the API server themselves.
@@ -71,16 +69,7 @@ func umlArguments(m launch) ([]string, error) {
 		"systemd.show_status=0",
 		// Drivers are built in, but a machine has only the devices that it made.
 		"dummy.numdummies=0", "fb_tunnels=none",
-	}, m.System.kernelArguments()...)
-	if m.System.network != byInit {
-		return args, nil
-	}
-	return append(args,
-		"muster.address="+m.Address.String(),
-		"muster.gateway="+m.Gateway.String(),
-		"muster.address6="+m.Address6.String(),
-		"muster.gateway6="+m.Gateway6.String(),
-	), nil
+	}, m.kernelArguments()...), nil
 }
 
 func (u uml) Start(ctx context.Context, m launch) (Process, error) {
@@ -99,28 +88,9 @@ func (u uml) Start(ctx context.Context, m launch) (Process, error) {
 	if err != nil {
 		return Process{}, err
 	}
-	console, err := os.OpenFile(m.Console, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return Process{}, err
-	}
-	defer console.Close() //nolint:errcheck // the machine has its own descriptor
 	cmd := exec.Command(m.Kernel, arguments...)
-	cmd.Dir = m.Dir
 	cmd.Env = []string{"TMPDIR=" + u.memory, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	cmd.Stdout, cmd.Stderr = console, console
-	return startDetached(cmd)
-}
-
-// startDetached starts a process that outlives this one and that a Ctrl-C in
-// this terminal does not reach.
-func startDetached(cmd *exec.Cmd) (Process, error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return Process{}, err
-	}
-	p, err := identify(cmd.Process.Pid)
-	go cmd.Wait() //nolint:errcheck // only so that it is no zombie while this process lives
-	return p, err
+	return m.start(cmd)
 }
 
 func (uml) PowerOff(ctx context.Context, m launch, p Process) error {
@@ -130,17 +100,3 @@ func (uml) PowerOff(ctx context.Context, m launch, p Process) error {
 	// ctrl-alt-del: the image's systemd takes it for the power button.
 	return mconsole(ctx, filepath.Join(m.Dir, umlSockets, m.Name, "mconsole"), "cad")
 }
-
-func (uml) Kill(ctx context.Context, p Process) error {
-	if err := p.signal(unix.SIGKILL); err != nil {
-		return err
-	}
-	return p.wait(ctx)
-}
-
-// Pause stops only the kernel's process. Its traced children run into their
-// next system call and wait there; a SIGSTOP of their own would reach the
-// kernel as an unexpected signal and end the machine.
-func (uml) Pause(ctx context.Context, p Process) error { return p.stop(ctx) }
-
-func (uml) Resume(p Process) error { return p.signal(unix.SIGCONT) }

@@ -25,8 +25,8 @@ func group(name string) ([]string, bool) {
 		return append(sshtest.Packages(), "curl", "iproute2", "nftables"), true
 	case "arm64": // make arm64, and bundles for such hosts
 		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
-	case "scenarios": // make verify, which has a router with BGP, the network of a cloud, and Let's Encrypt's server for tests
-		return []string{"bird2", "nftables", "pebble"}, true
+	case "scenarios": // make verify, which has emulated machines, a router with BGP, the network of a cloud, and Let's Encrypt's server for tests
+		return append(lab.EmulatorPackages(), "bird2", "nftables", "pebble"), true
 	case "vagrant": // make verify, which builds a box and boots it
 		return []string{"dnsmasq-base", "fdisk", "iproute2", "libvirt-daemon-system", "qemu-system-x86", "qemu-utils", "vagrant", "vagrant-libvirt"}, true
 	case "browser": // make browser

@@ -1,0 +1,13 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Debian with its own kernel, in QEMU. qemu.go boots these files.
+mv /boot/vmlinuz-* /boot/vmlinuz
+mv /boot/initrd.img-* /boot/initrd
+# The seed and the interface get the names that they have in User Mode Linux.
+cat >/boot/init <<'END'
+#!/bin/sh
+ln -s vdb /dev/ubdb
+ip link set eth0 name vec0
+exec /usr/sbin/muster-lab-init "$@"
+END
+chmod 0755 /boot/init
