@@ -82,7 +82,8 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)
-	case protocol.OpPod, protocol.OpPodReach, protocol.OpTry, protocol.OpTestService, protocol.OpReserve, protocol.OpServeHost, protocol.OpMeasure, protocol.OpWork, protocol.OpPodEnd:
+	case protocol.OpPod, protocol.OpPodCreate, protocol.OpPodEnter, protocol.OpPodReach, protocol.OpTry,
+		protocol.OpTestService, protocol.OpReserve, protocol.OpServeHost, protocol.OpMeasure, protocol.OpWork, protocol.OpPodEnd:
 		return a.tryPod(ctx, r, w)
 	case protocol.OpService:
 		seen, err := a.tryService(ctx, r.Service)

@@ -3,11 +3,14 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/diagnose"
@@ -20,6 +23,7 @@ import (
 type try struct {
 	mu       sync.Mutex
 	pod      *pod.Pod
+	objects  []*pod.Object
 	services []*pod.Service
 	servers  pod.Servers // on the host
 	reserved []*underlay.Reservations
@@ -32,6 +36,11 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpPod:
 		report, err := a.startPod(ctx, r.Reserved)
 		return answer(w, report, err)
+	case protocol.OpPodCreate:
+		report, err := a.createPod(ctx, r)
+		return answer(w, report, err)
+	case protocol.OpPodEnter:
+		return answer(w, protocol.Ack{}, a.enterPod(ctx, r.Pod))
 	case protocol.OpReserve:
 		reserved, err := a.reserve(ctx, r)
 		return answer(w, reserved, err)
@@ -72,6 +81,29 @@ func (a *Agent) startPod(ctx context.Context, reserved connectivity.Reservation)
 	}
 	a.try.pod, report = pod.Start(ctx, a.Host, reserved)
 	return report, nil
+}
+
+// createPod does not hold the lock while it waits, as it is called for all nodes at once.
+func (a *Agent) createPod(ctx context.Context, r protocol.Request) (diagnose.Pod, error) {
+	object := pod.NewObject(a.Host, r.As)
+	report, err := object.Create(ctx, r.Name, r.Image)
+	if report.UID == "" {
+		return report, cmp.Or(err, object.Close(ctx))
+	}
+	a.try.mu.Lock()
+	defer a.try.mu.Unlock()
+	a.try.objects = append(a.try.objects, object)
+	return report, nil
+}
+
+func (a *Agent) enterPod(ctx context.Context, created *diagnose.Pod) (err error) {
+	a.try.mu.Lock()
+	defer a.try.mu.Unlock()
+	if created == nil || a.try.pod != nil {
+		return errors.New("the request names no pod, or the session has one already")
+	}
+	a.try.pod, err = pod.Enter(ctx, a.Host, *created)
+	return err
 }
 
 func (a *Agent) reserve(ctx context.Context, r protocol.Request) ([]string, error) {
@@ -119,11 +151,19 @@ func (t *try) end(ctx context.Context) error {
 	if t.pod != nil {
 		errs = append(errs, t.pod.Close(ctx))
 	}
+	deleting, failed := errgroup.WithContext(context.WithoutCancel(ctx))
+	deleting.SetLimit(32)
+	for _, o := range t.objects {
+		if failed.Err() == nil { // a later test deletes the rest
+			deleting.Go(func() error { return o.Close(ctx) })
+		}
+	}
+	errs = append(errs, deleting.Wait())
 	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	for _, r := range t.reserved {
 		errs = append(errs, r.Release(releasing))
 	}
-	t.pod, t.services, t.servers, t.reserved = nil, nil, nil, nil
+	t.pod, t.objects, t.services, t.servers, t.reserved = nil, nil, nil, nil, nil
 	return errors.Join(errs...)
 }

@@ -71,6 +71,7 @@ type network struct {
 	// reserved has addresses for test pods; it is nil if they get those of the pod network.
 	reserved chan connectivity.Reservation
 	creators []string // the control planes that were asked to create something
+	created  apiPods
 
 	mu    sync.Mutex
 	nodes map[netip.Addr]string // of the test pods
@@ -139,7 +140,7 @@ func (n *network) create(ctx context.Context, do func(ctx context.Context, on st
 // connection ends.
 func (n *network) end(ctx context.Context, others ...string) error {
 	var errs []error
-	for _, name := range union(others, n.creators) {
+	for _, name := range union(others, slices.Concat(n.creators, n.created.creators)) {
 		if err := n.End(ctx, name); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("%s: delete what the test has created: %w", name, err))
 		}
@@ -155,7 +156,7 @@ const endTime = 30 * time.Second
 func (n *network) StartPod(ctx context.Context, node string) connectivity.Pod {
 	ctx, cancel := context.WithTimeoutCause(ctx, podTime, fmt.Errorf("no answer within %s", podTime))
 	defer cancel()
-	pod, err := n.hosts.StartPod(ctx, node, n.reservation())
+	pod, err := n.created.start(ctx, n.cluster, n.hosts, node, n.reservation())
 	if err != nil {
 		pod.Finding = cmp.Or(cannotTest(err), diagnose.Unreachable(err))
 	}

@@ -105,6 +105,7 @@ type look struct {
 	cluster phases.Cluster
 	status  Status
 	pods    []diagnose.Pod // by host, of those that started
+	created apiPods
 	nodes   map[string]diagnose.Node
 	noAPI   error                 // why there are no nodes
 	servers map[string]APIVersion // by host, of those that answer
@@ -281,7 +282,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, podTime)
 	defer cancel()
-	pod, err := l.hosts.StartPod(ctx, st.Name, "")
+	pod, err := l.created.start(ctx, l.cluster, l.hosts, st.Name, "")
 	if f := cannotTest(err); f != nil {
 		st.found(f)
 		return
@@ -329,7 +330,7 @@ func (l *look) unregistered(i int) bool {
 // end takes a host's pod back. If it is not asked to, the host does so when the
 // connection ends.
 func (l *look) end(ctx context.Context, st *Host) {
-	if st.Pod == nil || !st.Pod.Starts {
+	if (st.Pod == nil || !st.Pod.Starts) && !slices.Contains(l.created.creators, st.Name) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, podTime)

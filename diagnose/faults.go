@@ -162,7 +162,7 @@ var faults = FaultTable{
 		"when the work on it is over, `muster maintenance HOST off` if muster has moved its pods, and otherwise `kubectl uncordon NODE`"},
 	{"node-uninitialized", "pod", "with `cloudProvider: external`, new pods stay Pending or go to other nodes",
 		"install the cloud controller manager and read its log; if it does not find the machine, write `kubelet: {providerID: ...}` for the host"},
-	{"pods-untested", "pod", "with Calico, Cilium or another network of your own, muster does not test the pods of a host",
+	{"pods-untested", "pod", "with Calico, Cilium or another network of your own, muster does not test the pods of a host: the node is full, a policy restricts kube-system, or the command creates no pod",
 		"use the network's own test, such as `cilium connectivity test`, or `muster sample`"},
 	{"pod-waiting", "pod", "a pod stays Pending, ContainerCreating or ImagePullBackOff",
 		"correct what the pod's conditions name; `kubectl describe pod` has more"},

@@ -13,6 +13,7 @@ type Pod struct {
 	Addresses []netip.Addr `json:",omitempty"` // none if it did not start
 	Finding   *Finding     `json:",omitempty"` // why it did not start
 	Stray     *Finding     `json:",omitempty"` // about the addresses of the host's other pods
+	UID       string       `json:",omitempty"` // if it is in the API
 }
 
 // Aims are the addresses that a pod should reach.
@@ -111,8 +112,11 @@ func OtherRelease() *Finding {
 
 // Untested returns the finding for a node whose CNI plugin may refuse a test pod.
 func Untested(plugin string) *Finding {
-	return found("pods-untested", fmt.Sprintf("no pod was tried: the CNI plugin %s may serve only pods of the API, which test pods are not", plugin))
+	return NotTried(fmt.Sprintf("the CNI plugin %s may serve only pods of the API, and none was created", plugin))
 }
+
+// NotTried is the finding that a node has no test pod, for a reason that is no fault.
+func NotTried(reason string) *Finding { return found("pods-untested", "no pod was tried: "+reason) }
 
 // Unmended is the finding that the reconciler cannot repair a host's network.
 func Unmended(errors []string) *Finding {

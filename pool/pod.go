@@ -30,6 +30,22 @@ func (p *Pool) StartPod(ctx context.Context, name string, reserved connectivity.
 	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPod, Reserved: reserved})
 }
 
+// CreatePod has a control plane create a node's test pod in the API. It exists until EndPod of the control plane, or until
+// that connection ends.
+func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, node string) (diagnose.Pod, error) {
+	pause, err := p.Bundle.Lookup("pause")
+	if err != nil {
+		return diagnose.Pod{}, err
+	}
+	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref})
+}
+
+// EnterPod is StartPod with the result of CreatePod.
+func (p *Pool) EnterPod(ctx context.Context, name string, created diagnose.Pod) error {
+	_, err := call[protocol.Ack](ctx, p, name, protocol.Request{Op: protocol.OpPodEnter, Pod: &created})
+	return err
+}
+
 // PodReaches tests what the host's test pod can connect to.
 func (p *Pool) PodReaches(ctx context.Context, name string, aims diagnose.Aims) (diagnose.Reached, error) {
 	return call[diagnose.Reached](ctx, p, name, protocol.Request{Op: protocol.OpPodReach, Aims: &aims})

@@ -57,6 +57,10 @@ const (
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
 	// Request.Endpoints, Nodes, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"
+	// Request.Name (of a node), Image, As -> diagnose.Pod; it is in the API until OpPodEnd or the session's end
+	OpPodCreate Op = "pod-create"
+	// Request.Pod (from OpPodCreate) -> Ack; it is the session's test pod, as after OpPod
+	OpPodEnter Op = "pod-enter"
 	// Request.Ranges, Count, As -> []connectivity.Reservation; they exist until OpPodEnd or the session's end
 	OpReserve Op = "reserve"
 	// Request.Endpoints (addresses of the host) -> Ack; has the servers of a test pod until OpPodEnd or the session's end
@@ -99,6 +103,8 @@ type Request struct {
 	Data        []byte                   `json:",omitempty"`
 	Ports       []Port                   `json:",omitempty"`
 	Probes      []Probe                  `json:",omitempty"`
+	Image       string                   `json:",omitempty"`
+	Pod         *diagnose.Pod            `json:",omitempty"`
 	Aims        *diagnose.Aims           `json:",omitempty"`
 	Service     *service.Aims            `json:",omitempty"`
 	Attempts    []connectivity.Attempt   `json:",omitempty"`

@@ -19,6 +19,11 @@ type client struct {
 	as   host.Credentials
 }
 
+func (c client) createFrom(ctx context.Context, collection string, object []byte) error {
+	_, err := c.host.API.Call(ctx, c.as, host.Call{Method: http.MethodPost, Path: collection, ContentType: "application/json", Body: object})
+	return err
+}
+
 func (c client) remove(ctx context.Context, path string) error {
 	_, err := c.host.API.Call(ctx, c.as, host.Call{Method: http.MethodDelete, Path: path})
 	if err == nil || host.IsNotFound(err) {

@@ -17,16 +17,24 @@ import (
 // Inside runs do in the network of a running pod of this host: sockets that it opens and programs
 // that it starts are there. Everything else is the host's, such as files and process IDs.
 func Inside(h *host.Host, uid string, do func() error) error {
+	ns, err := namespaceOf(h, uid)
+	if err != nil {
+		return err
+	}
+	defer ns.file.Close()
+	return ns.inside(do)
+}
+
+func namespaceOf(h *host.Host, uid string) (*namespace, error) {
 	pid := service.Processes(h, []string{uid})[uid]
 	if pid == "" {
-		return fmt.Errorf("no process of the pod with UID %s runs on this host", uid)
+		return nil, fmt.Errorf("no process of the pod with UID %s runs on this host", uid)
 	}
 	file, err := os.Open(h.Path("/proc/" + pid + "/ns/net"))
 	if err != nil {
-		return fmt.Errorf("open the pod's network: %w", err)
+		return nil, fmt.Errorf("open the pod's network: %w", err)
 	}
-	defer file.Close()
-	return (&namespace{file}).inside(do)
+	return &namespace{file}, nil
 }
 
 // Dialer returns a function that connects from the network of a running pod of this host.

@@ -19,8 +19,9 @@ import (
 const (
 	workMetadata = `"metadata": {"name": %[1]q, "labels": {"` + testLabel + `": "true"}}`
 	workSpec     = `"spec": {"nodeSelector": {"` + testLabel + `": %[1]q}, "automountServiceAccountToken": false, "containers": [{
-		"name": "test", "image": "muster.invalid/none:0", "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}}, "securityContext": {
-			"runAsNonRoot": true, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}}]}`
+		"name": "test", "image": "muster.invalid/none:0", "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}}, ` + restricted + `}]}`
+	restricted = `"securityContext": {
+		"runAsNonRoot": true, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}`
 	workPod        = `{"apiVersion": "v1", "kind": "Pod", ` + workMetadata + `, ` + workSpec + `}`
 	workReplicaSet = `{"apiVersion": "apps/v1", "kind": "ReplicaSet", ` + workMetadata + `, "spec": {"replicas": 0,
 		"selector": {"matchLabels": {"app": %[1]q}}, "template": {"metadata": {"labels": {"app": %[1]q}}, ` + workSpec + `}}}`
@@ -59,8 +60,7 @@ type work struct {
 type actor struct{ program, kind, collection, object string }
 
 func (w work) create(ctx context.Context, collection, object string) error {
-	_, err := w.host.API.Call(ctx, w.as, host.Call{Method: http.MethodPost, Path: collection, ContentType: "application/json", Body: fmt.Appendf(nil, object, w.name)})
-	return err
+	return w.createFrom(ctx, collection, fmt.Appendf(nil, object, w.name))
 }
 
 // denied reports whether an error is the decision of a webhook, an admission policy or a quota.

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases"
+)
+
+type podStarter interface {
+	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
+}
+
+// podCreator is what a podStarter may be, too; *pool.Pool is one.
+type podCreator interface {
+	CreatePod(ctx context.Context, host string, as host.Credentials, node string) (diagnose.Pod, error)
+	EnterPod(ctx context.Context, host string, created diagnose.Pod) error
+}
+
+// apiPods starts test pods, through the API on nodes whose network serves no others.
+type apiPods struct {
+	mu       sync.Mutex
+	creators []string // control planes, which delete the pods at their EndPod
+	slots    chan struct{}
+}
+
+// creatingAtOnce is half of the calls that a muster-node answers at a time.
+const creatingAtOnce = 128
+
+func (a *apiPods) takeSlot() (release func()) {
+	a.mu.Lock()
+	if a.slots == nil {
+		a.slots = make(chan struct{}, creatingAtOnce)
+	}
+	a.mu.Unlock()
+	a.slots <- struct{}{}
+	return func() { <-a.slots }
+}
+
+func (a *apiPods) start(ctx context.Context, c phases.Cluster, hosts podStarter, node string, reserved connectivity.Reservation) (diagnose.Pod, error) {
+	pod, err := hosts.StartPod(ctx, node, reserved)
+	creator, ok := hosts.(podCreator)
+	if !ok || pod.Finding == nil || pod.Finding.Fault != "pods-untested" {
+		return pod, err
+	}
+	defer a.takeSlot()()
+	for _, h := range c.WithRole(inventory.ControlPlane) {
+		if pod, err = creator.CreatePod(ctx, h.Name, c.AsAdmin(), node); err != nil {
+			continue
+		}
+		if pod.Finding != nil {
+			return pod, nil
+		}
+		a.mu.Lock()
+		a.creators = union(a.creators, []string{h.Name})
+		a.mu.Unlock()
+		if err := creator.EnterPod(ctx, node, pod); err != nil {
+			return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod has started, and cannot be entered: %v", err))}, nil
+		}
+		return pod, nil
+	}
+	return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no control plane has created a test pod: %v", err))}, nil
+}

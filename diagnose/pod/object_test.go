@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pod_test
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/muster-project/muster/diagnose/pod"
+	"github.com/muster-project/muster/host"
+)
+
+// podAPI has one NetworkPolicy, and gives a status to the pod that is created.
+type podAPI struct {
+	selector, status string
+	refusal          error
+}
+
+func (a podAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+	switch {
+	case c.Method == http.MethodPost:
+		return nil, cmp.Or(a.refusal, json.Unmarshal(c.Body, &struct{}{}))
+	case strings.Contains(c.Path, "/networkpolicies"):
+		return fmt.Appendf(nil, `{"items": [{"metadata": {"name": "deny"}, "spec": {"podSelector": %s}}]}`, cmp.Or(a.selector, `{"matchLabels": {"a": "b"}}`)), nil
+	case strings.Contains(c.Path, "/events"):
+		return []byte(`{"items": [{"message": "calico failed"}]}`), nil
+	}
+	return fmt.Appendf(nil, `{"metadata": {"uid": "u"}, "status": %s}`, a.status), nil
+}
+
+func TestObject(t *testing.T) {
+	for name, c := range map[string]struct {
+		api  podAPI
+		want string
+	}{
+		"runs":         {podAPI{status: `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`}, "u [10.244.0.2]"},
+		"no network":   {podAPI{status: `{"phase": "Pending"}`}, "pod-sandbox: no pod starts here: calico failed"},
+		"full node":    {podAPI{status: `{"phase": "Failed", "message": "full"}`}, "pods-untested: no pod was tried: full"},
+		"admission":    {podAPI{refusal: &host.StatusError{Code: 403}}, "pods-untested"},
+		"default deny": {podAPI{selector: "{}"}, "pods-untested: no pod was tried: the NetworkPolicy deny"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, err := pod.NewObject(&host.Host{API: c.api}, host.Credentials{}).Create(t.Context(), "w-1", "pause")
+			got := fmt.Sprint(p.UID, " ", p.Addresses)
+			if p.Finding != nil {
+				got = p.Finding.Fault + ": " + p.Finding.Says
+			}
+			if err != nil || !strings.HasPrefix(got, c.want) {
+				t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)
+			}
+		})
+	}
+}
