@@ -15,6 +15,8 @@ import (
 	"github.com/muster-project/muster/lab"
 )
 
+const friendsPolicy = `{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}], ports: [{port: 8080}]}]}`
+
 // TestNetworkPolicies has a server on w-1, and clients on both nodes.
 func TestNetworkPolicies(t *testing.T) {
 	// Pods of the sample, and so its image, are on both.
@@ -40,7 +42,7 @@ func TestNetworkPolicies(t *testing.T) {
 			u.open(t, "", "near far friend")
 		}},
 		{"a label lets one in", func(t *testing.T) {
-			u.policy(t, "guarded", "friends", `{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}], ports: [{port: 8080}]}]}`)
+			u.policy(t, "guarded", "friends", friendsPolicy)
 			u.open(t, "friend", "near far")
 		}},
 		{"only names resolve", u.onlyDNS},
