@@ -21,7 +21,7 @@ const sensitive = `(?i:pass(?:word|wd|phrase)|(?:\b|_)(?:pass|psk|auth)(?:\b|_)|
 const name = `[\w.-]*` + sensitive + `[\w.-]*`
 
 var (
-	sensitiveName = regexp.MustCompile(sensitive)
+	sensitiveName = regexp.MustCompile(sensitive + `|^content$`) // of a file in the inventory, which may be private
 	// harmless are the ends of names whose values only refer to a secret.
 	harmless = regexp.MustCompile(`(?i)(?:name|namespace|file|path|ref|type|seconds|ttl)$`)
 	// harmlessValue is one that is no secret, whatever its name is, or not any more.
@@ -52,12 +52,13 @@ var patterns = []pattern{
 	{regexp.MustCompile(`(?i)\b(basic[ \t]+)[a-z0-9+/]{6,}={0,2}`), "${1}" + Masked},                                               // RFC 7617
 	{regexp.MustCompile(`([A-Za-z][\w+.-]*://[^\s/:@"']*:)[^\s"']+@`), "${1}" + Masked + "@"},                                      // URL with a password
 	{regexp.MustCompile(`(?i)((?:webhook|watchdog|url)["']?[ \t]*[:=][ \t]*["']?https?://[^\s/"']+/)[^\s"',}]+`), "${1}" + Masked}, // its path is the password of many webhooks
+	{regexp.MustCompile(`([{,]\s*["']?content["']?:\s*)(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^,}]+)`), "${1}" + Masked},             // see sensitiveName
 	{regexp.MustCompile(`\b(auth_pass[ \t]+)\S+`), "${1}" + Masked},                                                                // keepalived.conf(5)
 }
 
 var (
 	// line is a setting on a line of its own, with what it is indented by.
-	line = regexp.MustCompile(`^([ \t]*(?:-[ \t]+)*)(["']?(` + name + `)["']?[ \t]*[:=])(.*)$`)
+	line = regexp.MustCompile(`^([ \t]*(?:-[ \t]+)*)(["']?(` + name + `|content)["']?[ \t]*[:=])(.*)$`)
 	// flow is a setting of YAML between braces.
 	flow = regexp.MustCompile(`([{,][ \t]*["']?(` + name + `)["']?:[ \t]+)([^"',}\n][^,}\n]*)`)
 	// inline is a setting anywhere else, as in logs.

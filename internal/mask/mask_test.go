@@ -23,6 +23,7 @@ var forms = []string{
 	"-----BEGIN EC PRIVATE KEY-----\n%s\n-----END EC PRIVATE KEY-----\n", "-----BEGIN OPENSSH PRIVATE KEY-----\n%s\n",
 	"a -----BEGIN PRIVATE KEY-----\na MIGHAgEAMBMGByqGSM49AgEGCCqGSM49\na %s\na -----END PRIVATE KEY-----\n", "MIGHAgEAMBMGByqGSM49AgEGCCqGSM49%s\nMIGHAgEAMBMG\n-----END PRIVATE KEY-----\n",
 	`"key": "-----BEGIN RSA PRIVATE KEY-----\n%s\n-----END RSA PRIVATE KEY-----\n"` + "\n", "the token eyJhbGciOiJSUzI1NiJ9.%s.x was refused\n", "AGE-SECRET-KEY-1%s\n", "root:$6$salt$%s:19000:0\n",
+	"files:\n- path: /a\n  content: |\n    %s\n", "files: [{path: /a, content: %s}]\n", `- {content: "a, \"b\" %s"}`, "- {path: /a,\n   content: 'a'', %s'}",
 	"DB_PASS=%s\n", "BASIC_AUTH: %s\n", "IPSEC_PSK=%s\n", "LICENSE_KEY=%s\n", "  auth_pass %s\n",
 	"monitoring: {webhook: https://hooks.example.org/services/T/%s, watchdog: 'https://ping.example.org/%[1]s'}\n", `- url: "https://hooks.example.org/%s"` + "\n",
 }
