@@ -62,7 +62,7 @@ func (c *Cache) get(config []byte, s inventory.SSH, ask func() (settings, error)
 	key := cacheKey{user: s.User, port: s.Port, host: s.Host}
 	lines, shared := applying(config, s.Host, 0)
 	if shared = shared && isCanonical(s.Host); shared {
-		key.lines, key.host = lines, ""
+		key.lines, key.host, key.port = lines, "", min(s.Port, 1) // a port of the inventory overrides that of the settings
 	}
 	found, _ := c.entries.LoadOrStore(key, &cacheEntry{})
 	e := found.(*cacheEntry)

@@ -89,6 +89,9 @@ func (p *pipe) WriteTo(w io.Writer) (n int64, err error) {
 	var batch bytes.Buffer
 	for {
 		p.mu.Lock()
+		if p.data.Len() == 0 && batch.Cap() < pipeSize/4 { // an upload keeps its buffers, and a thousand idle sessions do not
+			batch = bytes.Buffer{}
+		}
 		err := p.ready()
 		p.data, batch = batch, p.data
 		p.moved.Broadcast()
