@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/bundle"
@@ -280,7 +281,7 @@ type renderer interface{ Render() ([]byte, error) }
 // File renders a file that is readable by all users.
 func File(path string, r renderer) (step.File, error) {
 	data, err := r.Render()
-	return step.File{Path: path, Mode: 0o644, Data: string(data)}, err
+	return step.File{Path: path, Mode: 0o644, Data: unique.Make(string(data)).Value()}, err // most files are the same on all hosts
 }
 
 // Files renders several files, in the given order. It stops at the first error.

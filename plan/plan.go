@@ -43,11 +43,10 @@ type Task struct {
 
 // ID returns the task's name.
 func (t Task) ID() ID {
-	parts := []string{t.Host, t.Phase}
-	if t.Part != "" {
-		parts = append(parts, t.Part)
+	if t.Part == "" {
+		return ID(t.Host + "/" + t.Phase)
 	}
-	return ID(strings.Join(parts, "/"))
+	return ID(t.Host + "/" + t.Phase + "/" + t.Part)
 }
 
 // About returns the host that the task is about.

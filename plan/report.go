@@ -56,7 +56,7 @@ type TaskReport struct {
 }
 
 func (r *run) report(p Plan) (Report, error) {
-	report := Report{Took: time.Since(r.start)}
+	report := Report{Took: time.Since(r.start), Tasks: slices.Grow([]TaskReport(nil), len(p.Tasks))}
 	var errs []error
 	for _, t := range p.Tasks {
 		s := r.tasks[t.ID()]

@@ -57,7 +57,7 @@ func (f File) Done(_ context.Context, h *host.Host) (bool, error) {
 	}
 	if reformatted(f.Path) {
 		got, err := readIfExists(h, f.Path)
-		return err == nil && canonicalTOML(got) == canonicalTOML(f.Data), err
+		return err == nil && (got == f.Data || canonicalTOML(got) == canonicalTOML(f.Data)), err
 	}
 	info, err := os.Lstat(h.Path(f.Path))
 	if err != nil || info.Size() != int64(len(f.Data)) {

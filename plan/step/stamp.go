@@ -74,6 +74,9 @@ func StartTime(h *host.Host, unit string) (time.Time, error) {
 // input that is not the one of its stamp, even if s restores that: an administrator may have restarted it with the edited one.
 // An undo only does so for services that it restores, as it has no step that would restart the others.
 func NoteEdits(h *host.Host, s Step, later List) error {
+	if len(s.Touches()) == 0 {
+		return nil
+	}
 	stamps, err := os.ReadDir(h.Path(stampDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // without a stamp, any write since the boot counts

@@ -112,7 +112,11 @@ func isEdited(h *host.Host, name string) bool {
 // lastExecuted returns when the journal has last recorded the end of a step; zero if it has not.
 func lastExecuted(h *host.Host, s Step) (last time.Time) {
 	journal, _ := readIfExists(h, JournalPath) // the agent has read it before any step
+	quoted, _ := json.Marshal(s.String())      // which cannot fail
 	for line := range strings.Lines(journal) {
+		if !strings.Contains(line, string(quoted)) {
+			continue
+		}
 		var entry struct { // of agent.Entry
 			Time   time.Time
 			Step   string
