@@ -16,13 +16,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/poll"
-
 	"github.com/muster-project/muster/agent/peer"
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/agent/records"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -88,6 +88,19 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpService:
 		seen, err := a.tryService(ctx, r.Service)
 		return answer(w, seen, err)
+	}
+	return a.read(ctx, r, w)
+}
+
+// read answers the calls that have one answer, and leave nothing in the session.
+func (a *Agent) read(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
+	switch r.Op {
+	case protocol.OpDone:
+		done, err := a.done(ctx, r)
+		return answer(w, done, err)
+	case protocol.OpQuery:
+		out, err := a.query(ctx, r.Argv)
+		return answer(w, out, err)
 	case protocol.OpSign:
 		cert, err := a.sign(r)
 		return answer(w, protocol.Data{Data: cert}, err)
@@ -109,6 +122,17 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 	default:
 		return fmt.Errorf("no such call %q", r.Op)
 	}
+}
+
+func (a *Agent) query(ctx context.Context, argv []string) (protocol.Output, error) {
+	if len(argv) == 0 {
+		return protocol.Output{}, errors.New("the request names no program")
+	}
+	out, err := a.Host.Exec.Run(ctx, nil, argv...)
+	if exit, ok := errors.AsType[*local.ExitError](err); ok && exit.Code > 0 {
+		return protocol.Output{Stdout: out, Stderr: exit.Stderr, Code: exit.Code}, nil
+	}
+	return protocol.Output{Stdout: out}, err
 }
 
 func answer(w *protocol.Writer, v any, err error) error {

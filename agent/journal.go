@@ -184,11 +184,15 @@ func (j *Journal) Intend(ctx context.Context, h *host.Host, k Kernel, s step.Ste
 // Claim records the directories that the cluster owns entirely from now on, for a step
 // that had nothing to change in them.
 func (j *Journal) Claim(ctx context.Context, h *host.Host, k Kernel, s step.Step) error {
-	whole := slices.DeleteFunc(s.Touches(), func(t step.Touch) bool { return !t.Whole })
+	whole := wholeTouches(s)
 	if len(whole) == 0 {
 		return nil
 	}
 	return j.note(ctx, h, k, s.String(), whole)
+}
+
+func wholeTouches(s step.Step) []step.Touch {
+	return slices.DeleteFunc(s.Touches(), func(t step.Touch) bool { return !t.Whole })
 }
 
 func (j *Journal) note(ctx context.Context, h *host.Host, k Kernel, by string, touches []step.Touch) error {

@@ -78,10 +78,8 @@ func (h HostCertificates) Late(now time.Time) []renewal.Certificate {
 	return slices.DeleteFunc(slices.Clone(h.Certificates), func(c renewal.Certificate) bool { return !c.Late(now) })
 }
 
-// certificates adds when a host's first certificate expires, and what is wrong with their
-// renewal. A host that does not answer that has an earlier release of muster-node.
-func (l *look) certificates(ctx context.Context, h *Host) {
-	report, _ := certificatesOn(ctx, l.hosts, h.Name)
+// addCertificates adds when a host's first certificate expires, and what is wrong with their renewal.
+func (h *Host) addCertificates(report renewal.Report) {
 	for _, c := range report.Certificates {
 		if c.Keeper == renewal.Muster && (h.CertificateEnds == nil || c.Until.Before(*h.CertificateEnds)) {
 			h.CertificateEnds = &c.Until

@@ -65,13 +65,26 @@ func names(hosts []inventory.Host) []string {
 // Status returns how the cluster and its hosts are; see Look.
 func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	c.Pool.LinkAll(ctx, c.Names())
-	return Look(ctx, c.Inventory, c.Pool)
+	// Hosts answer faster through their muster-node. One that hangs is asked without it.
+	reached := make(chan struct{})
+	go func() {
+		defer close(reached)
+		_ = c.Pool.Reach(ctx, c.Names()) // Look gets the same errors
+	}()
+	select {
+	case <-reached:
+	case <-time.After(hedgingDelay):
+	}
+	return Look(ctx, c.Inventory, querying{c.Pool})
 }
 
 // Preview returns which steps of a plan would change something. It changes nothing
 // and waits for no condition.
 func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error) {
 	runner := plan.Runner{Agent: c.Pool.Inspecting, Check: true}
+	if p.Goal == goalApply {
+		runner.Done = c.Pool.Done(ctx, p)
+	}
 	return runner.Run(ctx, p)
 }
 
@@ -91,6 +104,13 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 
 // run is Run for connected hosts.
 func (c *Cluster) run(ctx context.Context, p plan.Plan, events func(plan.Event)) (plan.Report, error) {
+	begun := time.Now()
+	done := c.nothingToDo(ctx, p)
+	asked := time.Since(begun)
+	if done != nil {
+		report, err := (&plan.Runner{Agent: c.Pool.Agent, Done: done, Events: events}).Run(ctx, p)
+		return report.Since(asked), err
+	}
 	defer c.Pool.Share(ctx, p)()
 	events, endWatch := watchEvents(ctx, c.nodeWarnings, events)
 	record := c.newRecord(p, events)
@@ -98,7 +118,21 @@ func (c *Cluster) run(ctx context.Context, p plan.Plan, events func(plan.Event))
 	report, err := runner.Run(ctx, p)
 	endWatch(err)
 	c.endRecord(ctx, record, p, err)
-	return report, err
+	return report.Since(asked), err
+}
+
+// nothingToDo returns all tasks of an apply that would neither change nor wait for anything, or nil. The hosts answer
+// that in one round trip, where the run takes one for each task that needs another.
+func (c *Cluster) nothingToDo(ctx context.Context, p plan.Plan) map[plan.ID]bool {
+	if p.Goal != goalApply || len(p.Hosts()) < len(c.Inventory.Hosts) {
+		return nil
+	}
+	for _, slots := range p.Slots {
+		if len(slots.Down) > 0 {
+			return nil
+		}
+	}
+	return c.Pool.AllDone(ctx, p)
 }
 
 // End disconnects the hosts after a run was interrupted, and waits until each has

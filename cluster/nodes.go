@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
 	"github.com/muster-project/muster/templates"
@@ -25,6 +26,16 @@ import (
 // Runner runs a program on a host and returns its standard output.
 type Runner interface {
 	Run(ctx context.Context, host string, argv ...string) ([]byte, error)
+}
+
+// querying is a pool for callers that run only programs which change nothing.
+type querying struct{ *pool.Pool }
+
+func (q querying) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if argv[0] == templates.BinDir+"/kubectl" { // it is the fallback of get, and may print much
+		return q.Pool.Run(ctx, host, argv...)
+	}
+	return q.Query(ctx, host, argv...)
 }
 
 // getter reads from the API server by the muster-node of a host.

@@ -97,7 +97,7 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	if b := c.Pool.Bundle; b != nil {
 		read.Go(func() { bundled.Bundle, bundled.NoBundle = b.Etcd() }) // which unpacks the program
 	}
-	s, err := observeWithFirewalls(ctx, c.Pool, c.Inventory, c.LeaveOut, c.involved(hosts))
+	s, err := observeWithFirewalls(ctx, querying{c.Pool}, c.Inventory, c.LeaveOut, c.involved(hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
@@ -254,14 +255,21 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 		return
 	}
 	st.Units = down
-	st.found(diagnose.OtherMark(checkMark(ctx, l.hosts, l.cluster.Inventory, h.Name)))
-	l.certificates(ctx, st)
-	if !h.IsNode() {
-		return
+	var asked sync.WaitGroup
+	var mark error
+	var certificates renewal.Report
+	var unmended *diagnose.Finding
+	asked.Go(func() { mark = checkMark(ctx, l.hosts, l.cluster.Inventory, h.Name) })
+	asked.Go(func() { certificates, _ = certificatesOn(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
+	if h.IsNode() {
+		asked.Go(func() { st.Shim = l.shim(ctx, h.Name) })
+		asked.Go(func() { unmended = l.reconciler(ctx, h.Name) })
+		asked.Go(func() { l.balancers[i] = l.balancer(ctx, h.Name) })
 	}
-	st.Shim = l.shim(ctx, h.Name)
-	st.found(l.reconciler(ctx, h.Name))
-	l.balancers[i] = l.balancer(ctx, h.Name)
+	asked.Wait()
+	st.found(diagnose.OtherMark(mark))
+	st.addCertificates(certificates)
+	st.found(unmended)
 }
 
 // cannotTest returns why a host has no muster-node that could test, or nil if err has another cause.

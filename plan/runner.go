@@ -44,6 +44,18 @@ func (u unrecorded) Execute(ctx context.Context, t Task, noRestart bool, each fu
 	return u.Apply(ctx, t.Steps, false, each)
 }
 
+// finished is the Agent of the tasks in Runner.Done.
+type finished struct{}
+
+func (finished) Apply(_ context.Context, steps step.List, check bool, each func(step.Event)) error {
+	for i, s := range steps {
+		if _, waits := s.(step.Condition); !waits || !check {
+			each(step.Event{Index: i, Text: s.String(), State: step.Unchanged})
+		}
+	}
+	return nil
+}
+
 // Runner executes a plan. Tasks run at the same time, each as soon as the tasks that it
 // needs have succeeded and its lane has a free slot.
 type Runner struct {
@@ -62,6 +74,8 @@ type Runner struct {
 	// Check reports what each step would do, and changes nothing. Needs and lanes are
 	// ignored.
 	Check bool
+	// Done has tasks that are known to have nothing to do. They get their events without a call of their host.
+	Done map[ID]bool
 }
 
 // Kind is the kind of an Event.
@@ -131,6 +145,13 @@ func (r *Runner) Run(ctx context.Context, p Plan) (Report, error) {
 	return report, err
 }
 
+func (r *Runner) agentOf(ctx context.Context, t Task) (Agent, error) {
+	if r.Done[t.ID()] {
+		return finished{}, nil
+	}
+	return r.Agent(ctx, t.Host)
+}
+
 func (r *Runner) perHost() int {
 	if r.PerHost > 0 {
 		return r.PerHost
@@ -154,7 +175,7 @@ type run struct {
 // task needs a slot first, it calls neither and sets s.restarts.
 func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 	t := s.task
-	agent, err := r.runner.Agent(ctx, t.Host)
+	agent, err := r.runner.agentOf(ctx, t)
 	if err != nil {
 		return &Error{Host: t.Host, Phase: t.Phase, Cause: err}
 	}

@@ -137,6 +137,9 @@ func (p *Pool) nodePrograms() map[string]bundle.File {
 
 func nodeProgramsOf(b *bundle.Bundle) map[string]bundle.File {
 	programs := map[string]bundle.File{}
+	if b == nil {
+		return programs
+	}
 	for _, arch := range bundle.Architectures() {
 		artifact, err := b.Lookup(bundle.NameFor("muster-node", arch))
 		if err != nil {

@@ -54,6 +54,8 @@ const (
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
 	OpWork     Op = "work"      // Request.As -> []diagnose.Finding
+	OpQuery    Op = "query"     // Request.Argv (a program that changes nothing) -> Output
+	OpDone     Op = "done"      // Request.Data (see PackTasks), Check -> []bool, whether each task has nothing to do
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
 	// Request.Endpoints, Nodes, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"
@@ -103,6 +105,7 @@ type Request struct {
 	Data        []byte                   `json:",omitempty"`
 	Ports       []Port                   `json:",omitempty"`
 	Probes      []Probe                  `json:",omitempty"`
+	Argv        []string                 `json:",omitempty"`
 	Image       string                   `json:",omitempty"`
 	Pod         *diagnose.Pod            `json:",omitempty"`
 	Aims        *diagnose.Aims           `json:",omitempty"`
@@ -158,6 +161,13 @@ type Hello struct {
 
 // Data is an answer of bytes.
 type Data struct{ Data []byte }
+
+// Output is the result of a program that has run.
+type Output struct {
+	Stdout []byte
+	Stderr string // its end, unless Code is 0
+	Code   int
+}
 
 // Ack is an answer without data: the call has succeeded.
 type Ack struct{}

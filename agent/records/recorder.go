@@ -184,6 +184,12 @@ func installed(h *host.Host) bool {
 	return err == nil
 }
 
+// Complete reports whether Recorder.End would write nothing for a run that has changed nothing.
+func Complete(h *host.Host) bool {
+	open, err := lastIsOpen(h)
+	return err == nil && !open
+}
+
 // lastIsOpen reports whether the host's last run has not succeeded.
 func lastIsOpen(h *host.Host) (bool, error) {
 	all, err := files(h)

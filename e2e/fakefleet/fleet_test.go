@@ -3,6 +3,7 @@
 package fakefleet_test
 
 import (
+	"context"
 	"os"
 	"testing"
 	"time"
@@ -100,5 +101,15 @@ func testPods(t *testing.T, f *fakefleet.Fleet) {
 	defer c.Pool.Close()
 	if result, err := c.TestPods(t.Context(), cluster.State{}, cluster.PodTest{}); err != nil || len(result.Passed) != len(f.Machines) {
 		t.Errorf("pods: %+v, %v", result, err)
+	}
+}
+
+func TestNothingToDoSendsNoTask(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 3, Workers: 2})
+	f.At = func(_ context.Context, p fakefleet.Point) { t.Errorf("executed %+v", p) }
+	before := f.Counts()
+	report, err := f.Reach(t.Context(), cluster.Converge{})
+	if commands := f.Counts().Commands - before.Commands; err != nil || report.Unchanged == 0 || commands != len(f.Machines) {
+		t.Errorf("%d steps, %d SSH commands: %v", report.Unchanged, commands, err)
 	}
 }
