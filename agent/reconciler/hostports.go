@@ -38,14 +38,18 @@ type portMapping struct {
 
 type cniInterface struct{ Name, Mac, Sandbox string }
 
+// multusResultsDir has the results of the networks that Multus calls. The runtime's directory then has only Multus' own.
+const multusResultsDir = "/var/lib/cni/multus/results"
+
 // attachments lists the pods that are connected now. The files survive a reboot;
 // the network namespaces that they name do not.
 func (r *Reconciler) attachments() ([]attachment, error) {
 	all, err := r.attachmentsIn(templates.CNIResultsDir)
-	return slices.DeleteFunc(all, func(a attachment) bool {
+	delegated, errDelegated := r.attachmentsIn(multusResultsDir)
+	return slices.DeleteFunc(append(all, delegated...), func(a attachment) bool {
 		_, err := os.Stat(r.Host.Path(a.NetNS))
 		return a.NetNS == "" || err != nil
-	}), err
+	}), errors.Join(err, errDelegated)
 }
 
 // attachmentsIn reads the files in the directories that a pattern matches.

@@ -263,6 +263,21 @@ func TestRemovesHostPortsOfNobody(t *testing.T) {
 	})
 }
 
+func TestFindsPodsOfMultus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestNode(t)
+		moved := strings.Replace(pod, "/results/", "/multus/results/", 1)
+		h.write(moved, "")
+		if err := os.Rename(h.root+pod, h.root+moved); err != nil {
+			t.Fatal(err)
+		}
+		h.Once(t.Context())
+		if len(h.kernel.hostPorts) == 0 {
+			t.Errorf("got\n%s", h.kernel.state())
+		}
+	})
+}
+
 // Files of pods of the time before a reboot are no reason for host ports.
 func TestIgnoresPodsOfTheLastBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
