@@ -110,7 +110,14 @@ func (p *Pod) size(ctx context.Context, to netip.AddrPort) (largest, full int, e
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	six := to.Addr().Is6()
-	err = p.ns.inside(func() (err error) { full, err = pathmtu.Interface(conn.LocalAddr()); return err })
+	err = p.ns.inside(func() (err error) {
+		full, err = pathmtu.Interface(conn.LocalAddr())
+		// Cilium lowers only the MTU of the route. For the next address the kernel has learned none.
+		if route, err := pathmtu.Route(to.Addr().Next()); err == nil {
+			full = min(full, route)
+		}
+		return err
+	})
 	socket, ok := conn.(syscall.Conn)
 	if !ok || err != nil {
 		return 0, 0, errors.Join(err, errors.New("the MTU of the pod's interface is not known"))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -35,6 +36,26 @@ func Interface(local net.Addr) (int, error) {
 		}
 	}
 	return 0, fmt.Errorf("no interface has %s", addr.IP)
+}
+
+// Route returns the MTU that the kernel assumes for an address, in the network of the current thread. It sends no packet.
+func Route(to netip.Addr) (mtu int, err error) {
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	level, option := unix.IPPROTO_IP, unix.IP_MTU
+	if to.Is6() {
+		level, option = unix.IPPROTO_IPV6, unix.IPV6_MTU
+	}
+	var read error
+	err = raw.Control(func(fd uintptr) { mtu, read = unix.GetsockoptInt(int(fd), level, option) })
+	return mtu, errors.Join(err, read)
 }
 
 // DontFragment sets the flag on every packet of a socket, whatever path MTU the kernel has cached
