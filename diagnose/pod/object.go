@@ -102,6 +102,7 @@ func (o *Object) await(ctx context.Context) (report diagnose.Pod) {
 			reason = events[len(events)-1].Message
 		}
 		report.Finding = diagnose.Start("no pod starts here: " + reason)
+		report.Finding.Remedy = "read the logs of the network's pod on this node, which `kubectl get pods -A -o wide` lists"
 	}
 	return report
 }
