@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/diagnose"
@@ -76,15 +77,18 @@ func (o *Object) await(ctx context.Context) (report diagnose.Pod) {
 		p, err := kube.Read[struct {
 			Metadata struct{ UID string }
 			Status   struct {
-				Phase, Message string
-				PodIPs         []struct{ IP netip.Addr }
+				Phase, Reason, Message string
+				PodIPs                 []struct{ IP netip.Addr }
 			}
 		}](host.Reader(ctx, o.host.API, o.as), podsPath+"/"+o.name)
 		switch {
 		case err != nil:
 			return err.Error(), nil
-		case p.Status.Phase == "Failed": // the kubelet has rejected it: the node is full
+		case strings.HasPrefix(p.Status.Reason, "OutOf"): // the kubelet has rejected it: the node is full
 			report.Finding = diagnose.NotTried(p.Status.Message)
+			return "", nil
+		case p.Status.Phase == "Failed":
+			report.Finding = diagnose.Start("the test pod has failed: " + p.Status.Reason + ": " + p.Status.Message)
 			return "", nil
 		case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0:
 			return "the test pod is " + p.Status.Phase, nil

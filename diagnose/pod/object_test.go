@@ -41,7 +41,8 @@ func TestObject(t *testing.T) {
 	}{
 		"runs":         {podAPI{status: `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`}, "u [10.244.0.2]"},
 		"no network":   {podAPI{status: `{"phase": "Pending"}`}, "pod-sandbox: no pod starts here: calico failed"},
-		"full node":    {podAPI{status: `{"phase": "Failed", "message": "full"}`}, "pods-untested: no pod was tried: full"},
+		"full node":    {podAPI{status: `{"phase": "Failed", "reason": "OutOfpods", "message": "full"}`}, "pods-untested: no pod was tried: full"},
+		"rejected":     {podAPI{status: `{"phase": "Failed", "reason": "Evicted", "message": "DiskPressure"}`}, "pod-sandbox: the test pod has failed: Evicted: DiskPressure"},
 		"admission":    {podAPI{refusal: &host.StatusError{Code: 403}}, "pods-untested"},
 		"default deny": {podAPI{selector: "{}"}, "pods-untested: no pod was tried: the NetworkPolicy deny"},
 	} {
