@@ -28,20 +28,6 @@ type podCreator interface {
 type apiPods struct {
 	mu       sync.Mutex
 	creators []string // control planes, which delete the pods at their EndPod
-	slots    chan struct{}
-}
-
-// creatingAtOnce is half of the calls that a muster-node answers at a time.
-const creatingAtOnce = 128
-
-func (a *apiPods) takeSlot() (release func()) {
-	a.mu.Lock()
-	if a.slots == nil {
-		a.slots = make(chan struct{}, creatingAtOnce)
-	}
-	a.mu.Unlock()
-	a.slots <- struct{}{}
-	return func() { <-a.slots }
 }
 
 func (a *apiPods) start(ctx context.Context, c phases.Cluster, hosts podStarter, node string, reserved connectivity.Reservation) (diagnose.Pod, error) {
@@ -50,7 +36,6 @@ func (a *apiPods) start(ctx context.Context, c phases.Cluster, hosts podStarter,
 	if !ok || pod.Finding == nil || pod.Finding.Fault != "pods-untested" {
 		return pod, err
 	}
-	defer a.takeSlot()()
 	for _, h := range c.WithRole(inventory.ControlPlane) {
 		if pod, err = creator.CreatePod(ctx, h.Name, c.AsAdmin(), node); err != nil {
 			continue

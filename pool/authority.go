@@ -127,17 +127,25 @@ func (p *Pool) askControlPlane(ctx context.Context, except string, r protocol.Re
 // 256 calls, and its own tasks need some.
 const maxAsking = 128
 
-func (p *Pool) askHost(ctx context.Context, name string, r protocol.Request) ([]byte, error) {
-	c, err := p.Host(ctx, name)
-	if err != nil {
-		return nil, err
+// onBehalf returns a control plane once it can take another request for another host.
+func (p *Pool) onBehalf(ctx context.Context, name string) (c *Conn, release func(), err error) {
+	if c, err = p.Host(ctx, name); err != nil {
+		return nil, nil, err
 	}
 	select {
 	case c.asking <- struct{}{}:
-		defer func() { <-c.asking }()
+		return c, func() { <-c.asking }, nil
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return nil, nil, context.Cause(ctx)
 	}
+}
+
+func (p *Pool) askHost(ctx context.Context, name string, r protocol.Request) ([]byte, error) {
+	c, release, err := p.onBehalf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	answer, err := ask[protocol.Data](ctx, c, answerTimeout, r)
 	return answer.Data, err
 }

@@ -31,7 +31,7 @@ type Conn struct {
 	allowed allowances
 	feeding atomic.Int32 // blobs that this computer is sending to the host
 
-	asking chan struct{} // has a value for each call of askHost
+	asking chan struct{} // see onBehalf
 
 	mu        sync.Mutex
 	listeners map[int]func() // see hears

@@ -37,7 +37,12 @@ func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, n
 	if err != nil {
 		return diagnose.Pod{}, err
 	}
-	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref})
+	c, release, err := p.onBehalf(ctx, name)
+	if err != nil {
+		return diagnose.Pod{}, err
+	}
+	defer release()
+	return protocol.Call[diagnose.Pod](ctx, c.session, protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref})
 }
 
 // EnterPod is StartPod with the result of CreatePod.

@@ -18,7 +18,7 @@ var (
 	unpacker = sync.OnceValues(func() (*zstd.Decoder, error) { return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxMusterRequest)) })
 )
 
-// PackTasks returns the steps of each task as a line of JSON, compressed to about a fifth.
+// PackTasks returns the steps of each task as a line of JSON, compressed.
 func PackTasks(tasks []step.List) ([]byte, error) {
 	lines := make([][]byte, len(tasks))
 	enc, err := packer()

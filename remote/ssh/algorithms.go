@@ -47,7 +47,7 @@ func configured(config settings) (a algorithms, err error) {
 				*list.to = append(*list.to, name)
 			}
 		}
-		if list.to == &a.exchanges { // as ssh has them: the library prefers P-384, which takes ten times as long as X25519
+		if list.to == &a.exchanges { // as ssh has them: the library prefers P-384, which is slower than X25519
 			slices.SortFunc(a.exchanges, func(x, y string) int { return slices.Index(allowed, x) - slices.Index(allowed, y) })
 		}
 		if len(*list.to) == 0 {
