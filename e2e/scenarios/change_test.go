@@ -49,10 +49,10 @@ func (u *user) join(t *testing.T) {
 }
 
 // runsAgain waits until `muster status` finds nothing wrong.
-func (u *user) runsAgain(t *testing.T, within time.Duration) {
+func (u *user) runsAgain(t *testing.T, within time.Duration, hosts ...string) {
 	t.Helper()
 	eventually(t, within, "everything runs again", func() error {
-		if r := u.run(t, "muster", "", "status"); r.code != 0 {
+		if r := u.run(t, "muster", "", append([]string{"status"}, hosts...)...); r.code != 0 {
 			return fmt.Errorf("%s", r)
 		}
 		return nil

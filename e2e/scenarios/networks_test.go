@@ -40,16 +40,12 @@ func newOtherNetwork(t *testing.T, name, otherNode string, machines ...lab.Machi
 	return otherNetwork{newUser(t, lab.Spec{Name: "e2e-" + name, Machines: machines}), build.Dir, []string{"w-1", otherNode}}
 }
 
-// sendImages runs a command on machines, with the archive that a pattern matches as its input.
-func (n otherNetwork) sendImages(t *testing.T, pattern, command string, machines ...string) {
-	archives, err := filepath.Glob(filepath.Join(n.built, pattern))
-	if len(archives) != 1 {
-		t.Fatalf("%s matches %q: %v", pattern, archives, err)
-	}
+// sendImages runs a command on machines, with an archive as its input.
+func (n otherNetwork) sendImages(t *testing.T, archive, command string, machines ...string) {
 	var all errgroup.Group
 	for _, machine := range machines {
 		all.Go(func() error {
-			images, err := os.Open(archives[0])
+			images, err := os.Open(filepath.Join(n.built, archive))
 			if err != nil {
 				return err
 			}
@@ -74,12 +70,12 @@ func TestCalico(t *testing.T) {
 	t.Log(n.muster(t, "init"))
 	n.muster(t, "sample")
 	inOrder(t, []part{
-		{"works", func(t *testing.T) { n.works(t, 1450) }},
+		{"works", n.works},
 		{"apply leaves it alone", func(t *testing.T) { n.applyNothing(t, n.nodes...) }},
 		{"reboot", func(t *testing.T) {
 			must(t, n.lab.Reboot(t.Context(), "w-1"))
 			n.runsAgain(t, 3*time.Minute)
-			n.works(t, 1450)
+			n.works(t)
 			n.muster(t, "drift")
 		}},
 		{"status finds that no pod starts", func(t *testing.T) {
@@ -100,29 +96,27 @@ func TestCilium(t *testing.T) {
 	t.Log(n.muster(t, "init"))
 	n.sendImages(t, "images.tar", importImages+"-", "cp-1", "w-1", "w-2")
 	n.muster(t, "bundle", "extract", "agnhost", "--to", n.built)
-	n.sendImages(t, "agnhost*.tar", importImages+"-", n.nodes...)
+	n.sendImages(t, "agnhost.tar", importImages+"-", n.nodes...)
 	n.kubectl(t, "label", "nodes", "w-1", "w-2", "cilium=yes")
-	for _, node := range n.nodes { // pods would get a quarter of the emulated CPU
-		n.on(t, node, "systemctl set-property system.slice CPUWeight=20")
-	}
 	n.serveCompiler(t)
 	install := func(t *testing.T, replacement string) {
 		n.client(t, "helm", "upgrade", "--install", "cilium", filepath.Join(n.built, "source/install/kubernetes/cilium"), kubeSystem,
 			"--values=testdata/networks/cilium.yaml", "--set=rollOutCiliumPods=true,kubeProxyReplacement="+replacement)
 		n.kubectl(t, "rollout", "status", "daemonset/cilium", kubeSystem, "--timeout=30m")
 		n.kubectl(t, "wait", "--for=condition=Ready", "pods", "-l", "k8s-app=kube-dns", kubeSystem, "--timeout=10m")
+		n.runsAgain(t, 3*time.Minute, n.nodes...) // a ready agent still loads its programs
 	}
 	inOrder(t, []part{
 		{"with the proxier", func(t *testing.T) {
 			install(t, "false")
-			n.works(t, 1450)
+			n.works(t)
 		}},
 		{"without it", func(t *testing.T) {
 			install(t, "true")
 			n.edit(t, "cni: custom", "cni: custom, proxy: none")
 			t.Log(n.muster(t, "apply"))
 			n.on(t, "w-1", `test -z "$(ipvsadm --save -n)"`)
-			n.works(t, 1450)
+			n.works(t)
 		}},
 		{"apply leaves it alone", func(t *testing.T) {
 			n.exits(t, 0, "nothing written", "apply")
@@ -152,8 +146,8 @@ func (n otherNetwork) serveCompiler(t *testing.T) {
 }
 
 // works runs the connectivity test, and has the network enforce a NetworkPolicy.
-func (n otherNetwork) works(t *testing.T, mtu int) {
-	n.allConnect(t, mtu, n.nodes...)
+func (n otherNetwork) works(t *testing.T) {
+	n.allConnect(t, 1450, n.nodes...)
 	if left := n.kubectl(t, "get", "pods", kubeSystem, "-l", "muster/test", "-o", "name"); left != "" {
 		t.Errorf("the test has left %s", left)
 	}
