@@ -3,6 +3,7 @@
 package inventory
 
 import (
+	"bytes"
 	"os"
 	"slices"
 	"strings"
@@ -95,6 +96,10 @@ func (r *reader) readAttachment(v value, name string) string {
 		if text, err = os.ReadFile(inDir(r.dir, name)); err != nil {
 			r.fault(v.path, "", "%v", err)
 		}
+	}
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		r.fault(v.path, "save it as UTF-8", "%s is UTF-16", name)
+		return ""
 	}
 	return string(text)
 }
