@@ -63,9 +63,12 @@ func TestCalico(t *testing.T) {
 	manifest, err := os.ReadFile(filepath.Join(n.built, "source/manifests/calico-vxlan.yaml"))
 	must(t, err)
 	manifest = regexp.MustCompile(`image: \S+/([\w-]+):\S+`).ReplaceAll(manifest, []byte("image: muster.local/$1:test"))
+	file := n.fileWith(t, string(manifest))
+	n.edit(t, "\nhosts:\n", "\nnetwork: {cni: custom, manifests: ["+file+"]}\nhosts:\n")
+	n.exits(t, 0, "CALICO_IPV4POOL_CIDR=10.244.0.0/16", "check")
 	manifest = regexp.MustCompile(`( +)# - name: CALICO_IPV4POOL_CIDR`).ReplaceAll(manifest, []byte(
 		"$1- {name: CALICO_IPV4POOL_CIDR, value: 10.244.0.0/16}\n$1- {name: FELIX_MTUIFACEPATTERN, value: vec0}")) // it looks for names such as eth0
-	n.edit(t, "\nhosts:\n", "\nnetwork: {cni: custom, manifests: ["+n.fileWith(t, string(manifest))+"]}\nhosts:\n")
+	must(t, os.WriteFile(file, manifest, 0o600))
 	n.sendImages(t, "images.tar", "cat >/srv/images.tar && systemd-run sh -c 'until "+importImages+"/srv/images.tar; do sleep 3; done'", n.nodes...)
 	t.Log(n.muster(t, "init"))
 	n.muster(t, "sample")

@@ -99,3 +99,21 @@ func TestNodePorts(t *testing.T) {
 		}
 	}
 }
+
+func TestNetworkManifests(t *testing.T) {
+	for _, c := range []struct{ cni, name, env, want string }{
+		{inventory.CustomCNI, "calico-node", "# - name: CALICO_IPV4POOL_CIDR", "m has calico-node without CALICO_IPV4POOL_CIDR=10.244.0.0/16"},
+		{inventory.CustomCNI, "calico-node", "- name: CALICO_IPV4POOL_CIDR", ""},
+		{inventory.CustomCNI, "cilium", "", "m has cilium without k8sServiceHost, which it needs with proxy: none"},
+		{inventory.CustomCNI, "cilium", "- name: KUBERNETES_SERVICE_HOST", ""},
+		{"flannel", "calico-node", "", "m has calico-node beside flannel"},
+		{"flannel", "multus", "", ""},
+	} {
+		inv := cluster(host("h", worker))
+		inv.Network.CNI, inv.Network.Proxy = c.cni, inventory.NoProxy
+		inv.Settings.Manifests = []inventory.Attachment{{Path: "m", Text: "apiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: " + c.name + "}\nenv:\n" + c.env}}
+		if got := networkManifests(subject{inventory: inv, host: inv.Hosts[0]}); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
