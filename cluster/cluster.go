@@ -75,6 +75,7 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	case <-reached:
 	case <-time.After(hedgingDelay):
 	}
+	defer c.watch("testing %s", c.Names)()
 	return Look(ctx, c.Inventory, querying{c.Pool})
 }
 

@@ -144,6 +144,9 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts) (Status, er
 	l.status.Unlisted = Unlisted(inv, l.nodes, members)
 	l.explain(ctx, aims)
 	l.explainVersions()
+	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
+		return Status{}, context.Cause(ctx)
+	}
 	return l.status.Only(nil), nil
 }
 
@@ -324,6 +327,9 @@ func (l *look) reach(ctx context.Context, i int, st *Host, aims diagnose.Aims) {
 		return
 	}
 	st.Pod.Nodes, st.Pod.Of, st.Pod.API, st.Pod.DNS = reached.Pods, len(aims.Pods), reached.API, reached.DNS
+	if n := l.cluster.Network; n.CNI == inventory.CustomCNI && len(reached.Findings) > 0 {
+		st.found(diagnose.OutsideNetwork(l.pods[i].Addresses[0], n.Pods))
+	}
 	for _, f := range reached.Findings {
 		st.found(&f)
 	}

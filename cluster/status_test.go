@@ -288,3 +288,22 @@ func TestHostsHaveTheirErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusOfAnotherNetwork(t *testing.T) {
+	inv, err := inventory.Parse(strings.NewReader(file + "network: {cni: custom, pods: [10.200.0.0/16]}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := healthy()
+	h.lost = map[string][]diagnose.Finding{"w-1": {{Says: "no API"}}}
+	ctx, interrupt := context.WithCancel(t.Context())
+	st, err := cluster.Look(ctx, inv, h)
+	want := []string{"w-1: a pod got the address 10.244.0.7, which is outside network.pods [10.200.0.0/16]", "w-1: no API"}
+	if err != nil || !slices.Equal(st.Problems(), want) {
+		t.Errorf("got %q, %v; want %q", st.Problems(), err, want)
+	}
+	interrupt()
+	if _, err := cluster.Look(ctx, inv, h); !errors.Is(err, context.Canceled) {
+		t.Errorf("interrupted: got %v", err)
+	}
+}

@@ -148,7 +148,7 @@ var faults = FaultTable{
 	{"cri-silent", "CRI", "`kubectl` shows pods as Running, but none starts, ends or can be entered",
 		"`systemctl restart containerd` (containers continue); if it still does not answer, see `journalctl -u containerd`"},
 	{"cni-missing", "CNI", "a node stays NotReady with \"cni plugin not initialized\"",
-		"`systemctl restart flanneld` writes the configuration; if it does not, see `journalctl -u flanneld`. With `cni: custom`, install your network, or see the logs of its pods"},
+		"with `cni: custom`, install your network, or see why its pods do not run: `kubectl get pods -A -o wide`. With flannel, `systemctl restart flanneld` writes the configuration; if it does not, see `journalctl -u flanneld`"},
 	{"cni-broken", "CNI", "a node is Ready, but its new pods stay in ContainerCreating",
 		"containerd takes the first file of its conf_dir (`grep conf_dir /etc/containerd/config.toml`): move away what " +
 			"another network left there, and a link cni0 that is not this cluster's (`ip link delete cni0`), then `systemctl restart flanneld`"},

@@ -3,6 +3,9 @@
 package diagnose
 
 import (
+	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/host"
@@ -39,5 +42,15 @@ func Stray(pods []step.StrayPod) *Finding {
 	for _, p := range pods {
 		f.Evidence = append(f.Evidence, p.String())
 	}
+	return f
+}
+
+// OutsideNetwork is the finding that a pod's address is in none of the networks of pods, or nil.
+func OutsideNetwork(address netip.Addr, networks []netip.Prefix) *Finding {
+	if slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(address) }) {
+		return nil
+	}
+	f := found("cni-broken", fmt.Sprintf("a pod got the address %s, which is outside network.pods %s", address, networks))
+	f.Remedy = "give your network that range, and delete the pods with other addresses; docs/network.md has the settings of Calico and Cilium"
 	return f
 }
