@@ -173,5 +173,9 @@ func setAddons(s console.Streams, flags session.Flags, names []string, on bool) 
 	if _, has := inv.Addon(catalogue.LocalPath); needs && !has && len(registry.Options["storageClass"]) == 0 {
 		says += "\n" + prose.Paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` before.")
 	}
+	_, needs = inv.Addon("vpa")
+	if _, has := inv.Addon("metrics-server"); needs && !has {
+		says += "\n" + prose.Paragraph("The add-on vpa needs the metrics API. If the cluster has none, run `muster addons enable metrics-server` too.")
+	}
 	return s.Resultf("%s", says)
 }
