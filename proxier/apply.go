@@ -67,14 +67,14 @@ func (s State) applyDest(c ServerChange, server Server) error {
 		return fmt.Errorf("%s: real server exists: %t", c, ok)
 	}
 	// Frontends share their lists, so each change creates a new one.
-	list := slices.Clone(server.Dests)
+	list := server.Dests
 	switch c.Verb {
 	case AddDest:
-		list = slices.Insert(list, at, c.Dest)
+		list = slices.Concat(list[:at], []Dest{c.Dest}, list[at:])
 	case EditDest:
-		list[at] = c.Dest
+		list = slices.Concat(list[:at], []Dest{c.Dest}, list[at+1:])
 	case DelDest:
-		list = slices.Delete(list, at, at+1)
+		list = slices.Concat(list[:at], list[at+1:])
 	default:
 		return fmt.Errorf("%s: not a change of a server", c)
 	}

@@ -59,11 +59,11 @@ func Everything(have, want State) Touched {
 // nodes used the same order.
 func Diff(have, want State, touched Touched, spread uint32) Plan {
 	p := Plan{Servers: make([]ServerChange, 0, expected(have, want, touched))}
-	for _, r := range slices.SortedFunc(maps.Keys(touched.Routes), comparePrefix) {
+	for _, r := range sorted(touched.Routes, comparePrefix) {
 		p.route(r, have, want)
 	}
 	var gone []Frontend
-	for _, f := range sortedFrontends(touched.Frontends) {
+	for _, f := range sorted(touched.Frontends, Frontend.Compare) {
 		if p.server(f, have, want, spread) {
 			gone = append(gone, f)
 		}
@@ -71,7 +71,7 @@ func Diff(have, want State, touched Touched, spread uint32) Plan {
 	for _, f := range gone {
 		p.Servers = append(p.Servers, ServerChange{Verb: DelServer, Frontend: f})
 	}
-	for _, e := range slices.SortedFunc(maps.Keys(touched.Elements), compareElement) {
+	for _, e := range sorted(touched.Elements, compareElement) {
 		p.element(e, have, want)
 	}
 	// A prefix may be replaced by one that overlaps it, and the kernel's interval
@@ -254,6 +254,9 @@ func rotate(changes []ServerChange, by uint32) {
 	slices.Reverse(changes)
 }
 
-func sortedFrontends(set map[Frontend]struct{}) []Frontend {
-	return slices.SortedFunc(maps.Keys(set), Frontend.Compare)
+// sorted allocates once, unlike slices.SortedFunc.
+func sorted[K comparable](set map[K]struct{}, compare func(a, b K) int) []K {
+	list := slices.AppendSeq(make([]K, 0, len(set)), maps.Keys(set))
+	slices.SortFunc(list, compare)
+	return list
 }

@@ -24,50 +24,39 @@ type candidate struct {
 
 // choose picks the endpoints for one port and address family.
 func choose(all []candidate, node, zone string, tuning Tuning) choice {
-	var cluster, local []candidate
-	var c choice
+	c := choice{cluster: slices.Grow([]Dest(nil), len(all))}
 	selected := newSelection(all, node, zone)
 	for _, e := range all {
+		dest := Dest{Addr: netip.AddrPortFrom(e.Addr, e.port), Weight: tuning.weight(e.Endpoint, node)}
 		if selected.cluster(e).Used() {
-			cluster = append(cluster, e)
+			c.cluster = append(c.cluster, dest)
 		}
 		if selected.local(e).Used() {
-			local = append(local, e)
+			c.local = append(c.local, dest)
 			c.hairpins = append(c.hairpins, e.Addr)
 		}
 		if selected.here(e) && e.Ready {
 			c.here = append(c.here, e.Addr)
 		}
 	}
-	weight := func(e candidate) uint32 { return tuning.weight(e.Endpoint, node) }
-	c.cluster, c.local, c.reachable = dests(cluster, weight), dests(local, weight), len(cluster) > 0
+	slices.SortFunc(c.cluster, compareDest)
+	slices.SortFunc(c.local, compareDest)
+	c.reachable = len(c.cluster) > 0
 	return c
-}
-
-func dests(from []candidate, weight func(candidate) uint32) []Dest {
-	if len(from) == 0 {
-		return nil
-	}
-	list := make([]Dest, len(from))
-	for i, c := range from {
-		list[i] = Dest{Addr: netip.AddrPortFrom(c.Addr, c.port), Weight: weight(c)}
-	}
-	slices.SortFunc(list, compareDest)
-	return list
 }
 
 // merge collects the endpoints of one port and family from all slices of a
 // Service. The same address may be in two slices for a moment, and a new pod may
 // have the address of one that still terminates: then the new one is used.
-func merge(from map[Name]Slice, port Port, v4 bool) []candidate {
+func merge(from []Slice, port Port, v4 bool) []candidate {
 	var all []candidate
 	seen := map[netip.AddrPort]int{}
-	for _, name := range sortedNames(from) {
-		slice := from[name]
+	for _, slice := range from {
 		for _, p := range slice.Ports {
 			if p.Name != port.Name || p.Proto != port.Proto {
 				continue
 			}
+			all = slices.Grow(all, len(slice.Endpoints))
 			for _, e := range slice.Endpoints {
 				if e.Addr.Is4() != v4 {
 					continue

@@ -44,6 +44,9 @@ func (b *Inbox) change(f func()) {
 	if b.since.IsZero() {
 		b.since = time.Now()
 	}
+	if !b.synced {
+		return // nothing is applied yet
+	}
 	select {
 	case b.wake <- struct{}{}:
 	default: // already awake
@@ -129,10 +132,9 @@ func (b *Inbox) moveTo(m *Model) batch {
 	if b.hasLocal {
 		m.SetLocalAddresses(b.local)
 	}
-	clear(b.services)
-	clear(b.slices)
+	// A cleared map keeps the size of the first list, and each pass would iterate over that.
+	b.services, b.slices, b.hosts = map[Name]*Service{}, map[Name]*Slice{}, map[string][]netip.Addr{}
 	clear(b.cidrs)
-	clear(b.hosts)
 	b.node, b.local, b.hasLocal, b.drift, b.since = nil, nil, false, "", time.Time{}
 	return out
 }

@@ -49,8 +49,8 @@ type Model struct {
 	local    []netip.Addr
 	cidrs    map[string][]netip.Prefix // by ServiceCIDR object
 	services map[Name]Service
-	slices   map[Name]map[Name]Slice // by Service
-	owner    map[Name]Name           // Service of each slice
+	slices   map[Name][]Slice // by Service, sorted by name
+	owner    map[Name]Name    // Service of each slice
 
 	made     map[Name]made // what each Service added to want
 	claims   map[Frontend][]claim
@@ -84,7 +84,7 @@ func NewModel(config Config) *Model {
 		config:   config,
 		cidrs:    map[string][]netip.Prefix{},
 		services: map[Name]Service{},
-		slices:   map[Name]map[Name]Slice{},
+		slices:   map[Name][]Slice{},
 		owner:    map[Name]Name{},
 		made:     map[Name]made{},
 		claims:   map[Frontend][]claim{},
@@ -165,10 +165,12 @@ func (m *Model) SetSlice(s Slice) {
 		m.DeleteSlice(s.Name)
 	}
 	m.owner[s.Name] = s.Service
-	if m.slices[s.Service] == nil {
-		m.slices[s.Service] = map[Name]Slice{}
+	list := m.slices[s.Service]
+	if at, found := slices.BinarySearchFunc(list, s, compareSlice); found {
+		list[at] = s
+	} else {
+		m.slices[s.Service] = slices.Insert(list, at, s)
 	}
-	m.slices[s.Service][s.Name] = s
 	m.dirty[s.Service] = struct{}{}
 	m.setAPIServers(s)
 }
@@ -180,7 +182,7 @@ func (m *Model) DeleteSlice(name Name) {
 		return
 	}
 	delete(m.owner, name)
-	delete(m.slices[service], name)
+	m.slices[service] = slices.DeleteFunc(m.slices[service], func(s Slice) bool { return s.Name == name })
 	if len(m.slices[service]) == 0 {
 		delete(m.slices, service)
 	}

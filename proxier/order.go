@@ -4,9 +4,7 @@ package proxier
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
-	"slices"
 )
 
 func comparePrefix(a, b netip.Prefix) int {
@@ -26,10 +24,8 @@ func compareElement(a, b Element) int {
 
 func compareDest(a, b Dest) int { return a.Addr.Compare(b.Addr) }
 
-func sortedNames[V any](m map[Name]V) []Name {
-	return slices.SortedFunc(maps.Keys(m), func(a, b Name) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-	})
+func compareSlice(a, b Slice) int {
+	return cmp.Or(cmp.Compare(a.Name.Namespace, b.Name.Namespace), cmp.Compare(a.Name.Name, b.Name.Name))
 }
 
 func deletionsFirst(a, b SetChange) int {

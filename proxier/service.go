@@ -5,6 +5,7 @@ package proxier
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -205,6 +206,7 @@ func ParseSlice(in *discoveryv1.EndpointSlice) (Slice, bool) {
 			s.Ports = append(s.Ports, SlicePort{Name: *p.Name, Proto: proto, Port: uint16(*p.Port)})
 		}
 	}
+	s.Endpoints = slices.Grow(s.Endpoints, len(in.Endpoints))
 	for i := range in.Endpoints {
 		if e, ok := parseEndpoint(&in.Endpoints[i]); ok {
 			s.Endpoints = append(s.Endpoints, e)

@@ -21,7 +21,7 @@ func (m *Model) Update() Touched {
 	for name := range m.dirty {
 		m.remake(name)
 	}
-	clear(m.dirty)
+	m.dirty = map[Name]struct{}{} // not clear, as in Inbox.moveTo
 	touched := m.touched
 	m.touched = NewTouched()
 	return touched

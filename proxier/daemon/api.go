@@ -66,14 +66,13 @@ func connect(c kubeClient) (*api, error) {
 	}, nil
 }
 
-// groups returns the used API groups, with the functions that register their
-// types.
-func groups() map[schema.GroupVersion]func(*runtime.Scheme) error {
-	return map[schema.GroupVersion]func(*runtime.Scheme) error{
-		corev1.SchemeGroupVersion:       corev1.AddToScheme,
-		discoveryv1.SchemeGroupVersion:  discoveryv1.AddToScheme,
-		eventsv1.SchemeGroupVersion:     eventsv1.AddToScheme,
-		networkingv1.SchemeGroupVersion: networkingv1.AddToScheme,
+// groups returns the used API groups, with the used types.
+func groups() map[schema.GroupVersion][]runtime.Object {
+	return map[schema.GroupVersion][]runtime.Object{
+		corev1.SchemeGroupVersion:       {&corev1.Service{}, &corev1.ServiceList{}, &corev1.Node{}, &corev1.NodeList{}},
+		discoveryv1.SchemeGroupVersion:  {&discoveryv1.EndpointSlice{}, &discoveryv1.EndpointSliceList{}},
+		eventsv1.SchemeGroupVersion:     {&eventsv1.Event{}},
+		networkingv1.SchemeGroupVersion: {&networkingv1.ServiceCIDR{}, &networkingv1.ServiceCIDRList{}},
 	}
 }
 
@@ -91,11 +90,9 @@ func clientConfig(c kubeClient) (*rest.Config, error) {
 	config.QPS, config.Burst = c.qps, c.burst
 	config.UserAgent = "muster-proxier/" + version.Version
 	scheme := runtime.NewScheme()
-	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
-	for _, add := range groups() {
-		if err := add(scheme); err != nil {
-			return nil, err
-		}
+	for group, types := range groups() {
+		scheme.AddKnownTypes(group, types...)
+		metav1.AddToGroupVersion(scheme, group)
 	}
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	return config, nil
@@ -130,7 +127,6 @@ func clientFor(config *rest.Config, group schema.GroupVersion) (*rest.RESTClient
 	return rest.RESTClientFor(own)
 }
 
-// clientConfig: => clientConfig:
 type eventClient struct{ client *rest.RESTClient }
 
 func (c eventClient) write(ctx context.Context, e *eventsv1.Event) error {

@@ -7,9 +7,7 @@ import (
 	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -121,7 +119,10 @@ func (f *feed[T]) Delete(obj any) error {
 func (f *feed[T]) Replace(list []any, _ string) error {
 	there := make(map[proxier.Name]struct{}, len(list))
 	for _, obj := range list {
-		if o, ok := obj.(T); ok {
+		switch o := obj.(type) {
+		case proxier.Name: // from Transformer
+			there[o] = struct{}{}
+		case T:
 			there[nameOf(o)] = struct{}{}
 			f.tell(o)
 		}
@@ -139,18 +140,16 @@ func (f *feed[T]) Replace(list []any, _ string) error {
 // Resync implements [cache.ReflectorStore].
 func (f *feed[T]) Resync() error { return nil }
 
-// Transformer implements [cache.TransformingStore]. The first list is stored
-// until it is complete, so this drops the unused fields, which are most of an
-// object.
+// Transformer implements [cache.TransformingStore]. The reflector stores a streamed list
+// until it is complete, so this passes each object on, and leaves it only the name.
 func (f *feed[T]) Transformer() cache.TransformFunc {
 	return func(obj any) (any, error) {
-		if m, err := meta.Accessor(obj); err == nil {
-			m.SetManagedFields(nil)
+		o, ok := obj.(T)
+		if !ok {
+			return obj, nil
 		}
-		if n, ok := obj.(*corev1.Node); ok {
-			n.Status.Images = nil
-		}
-		return obj, nil
+		f.tell(o)
+		return nameOf(o), nil
 	}
 }
 

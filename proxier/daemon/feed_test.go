@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/cache"
 	fcache "k8s.io/client-go/tools/cache/testing"
 
 	"github.com/muster-project/muster/proxier"
@@ -74,11 +75,17 @@ func TestFeed(t *testing.T) {
 	}
 }
 
-func TestFeedDropsWhatIsNeverRead(t *testing.T) {
-	f, _ := heard()
-	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}, Annotations: map[string]string{"a": "b"}}}
-	if _, err := f.Transformer()(s); err != nil || s.ManagedFields != nil || s.Annotations["a"] != "b" {
-		t.Errorf("%+v, %v", s.ObjectMeta, err)
+// The reflector collects a streamed list in such a store.
+func TestFeedKeepsNoObjectOfAStreamedList(t *testing.T) {
+	f, words := heard()
+	stream := cache.NewStore(cache.DeletionHandlingMetaNamespaceKeyFunc, cache.WithTransformer(f.Transformer()))
+	err := errors.Join(stream.Add(versioned("a", "1")), stream.Add(versioned("b", "2")), stream.Delete(versioned("b", "3")))
+	if got := words(); err != nil || got != "+a1 +b2" || closed(f.synced) || stream.List()[0] != (proxier.Name{Namespace: "default", Name: "a"}) {
+		t.Fatalf("heard %q, %v, synced %t; the store has %v", got, err, closed(f.synced), stream.List())
+	}
+	err = f.Replace(stream.List(), "3")
+	if got := words(); err != nil || got != "-b" || !closed(f.synced) {
+		t.Errorf("at its end: heard %q, %v, synced %t", got, err, closed(f.synced))
 	}
 }
 

@@ -24,10 +24,10 @@ const (
 
 // dialNFT prepares a transaction. Each uses a new socket, because an error leaves
 // replies in the old one.
-func dialNFT() (*nftables.Conn, error) {
-	return nftables.New(nftables.WithSockOptions(func(c *netlink.Conn) error {
+func dialNFT(options ...nftables.ConnOption) (*nftables.Conn, error) {
+	return nftables.New(append(options, nftables.WithSockOptions(func(c *netlink.Conn) error {
 		return errors.Join(c.SetWriteBuffer(sendBuffer), c.SetReadBuffer(receiveBuffer))
-	}))
+	}))...)
 }
 
 // prepareTable writes the table with its sets and rules. In one transaction,
@@ -126,10 +126,11 @@ func deleteTable() error {
 
 // readSets returns the elements of all sets.
 func readSets() (map[proxier.Element]struct{}, error) {
-	c, err := dialNFT()
+	c, err := dialNFT(nftables.AsLasting())
 	if err != nil {
 		return nil, err
 	}
+	defer c.CloseLasting() //nolint:errcheck // only read
 	all := map[proxier.Element]struct{}{}
 	for _, s := range proxier.Sets() {
 		for _, v4 := range []bool{true, false} {
