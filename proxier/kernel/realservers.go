@@ -18,17 +18,24 @@ const (
 	destInactive = 8
 )
 
+// procServers is the number of virtual servers up to which /proc is faster than a request for each.
+// For every page of that file, the kernel walks its table from the beginning.
+const procServers = 20_000
+
 // realServers lists the real servers of these virtual servers.
 //
-// /proc is by far the fastest source, but incomplete: each read continues at a
+// /proc is incomplete: each read continues at a
 // position that was counted with the virtual servers of all network namespaces
 // and is looked up among those of this one, and so skips some
 // (ip_vs_info_seq_next and ip_vs_info_array, Linux 6.12). Missing ones are read
 // individually.
 func (v *ipvs) realServers(of map[proxier.Frontend]proxier.Options) (map[proxier.Frontend][]procRealServer, error) {
-	list, err := readProc()
-	if err != nil {
-		return nil, err
+	list := map[proxier.Frontend][]procRealServer{}
+	var err error
+	if len(of) <= procServers {
+		if list, err = readProc(); err != nil {
+			return nil, err
+		}
 	}
 	for f := range of {
 		if _, there := list[f]; there {
