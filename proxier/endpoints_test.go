@@ -115,11 +115,18 @@ func TestMerge(t *testing.T) {
 		return candidates([]string{n + " here " + strings.Join(words, " ")})[0].Endpoint
 	}
 	http := []SlicePort{{"http", TCP, 80}}
-	from := []Slice{
-		{Ports: http, Endpoints: []Endpoint{at("1", "leaving"), at("2", "ready")}},
-		{Ports: http, Endpoints: []Endpoint{at("1", "ready"), at("2", "leaving"), {Addr: netip.MustParseAddr("fd00::1")}}},
-		{Ports: []SlicePort{{"http", TCP, 8080}, {"dns", UDP, 53}}, Endpoints: []Endpoint{at("1", "ready")}},
+	byName := map[Name]Slice{
+		{"d", "a"}: {Ports: http, Endpoints: []Endpoint{at("1", "leaving"), at("2", "ready")}},
+		{"d", "b"}: {Ports: http, Endpoints: []Endpoint{at("1", "ready"), at("2", "leaving"), {Addr: netip.MustParseAddr("fd00::1")}}},
+		{"d", "c"}: {Ports: []SlicePort{{"http", TCP, 8080}, {"dns", UDP, 53}}, Endpoints: []Endpoint{at("1", "ready")}},
 	}
+	m := NewModel(Config{})
+	for _, name := range []Name{{"d", "c"}, {"d", "a"}, {"d", "b"}} {
+		s := byName[name]
+		s.Name = name
+		m.SetSlice(s)
+	}
+	from := m.slices[Name{}]
 	var got []string
 	for _, c := range merge(from, Port{Name: "http", Proto: TCP}, true) {
 		got = append(got, netip.AddrPortFrom(c.Addr, c.port).String())

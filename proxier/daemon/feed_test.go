@@ -157,3 +157,12 @@ func TestKindThatIsNotServed(t *testing.T) {
 		})
 	}
 }
+
+func TestFeedPassesOnAnnotations(t *testing.T) {
+	var got string
+	f := newFeed(func(s *corev1.Service) { got = s.Annotations["a"] }, nil)
+	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"a": "b"}}}
+	if _, err := f.Transformer()(s); err != nil || got != "b" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
