@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -148,6 +149,12 @@ func (r *reader) needed(v value, known catalogue.Addon, a Addon) {
 
 // option reads the values of an option.
 func (r *reader) option(v value, o catalogue.Option) []string {
+	if o.Boolean {
+		if b, ok := r.boolean(v); ok {
+			return []string{strconv.FormatBool(b)}
+		}
+		return nil
+	}
 	var values []string
 	one := func(v value) {
 		s := r.text(v)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
@@ -159,6 +160,10 @@ func (r *reader) hostAddress(v value) netip.Addr {
 			hint = fmt.Sprintf("write %s", p.Addr())
 		} else if _, ok := parseRange(s); ok || numberRange.MatchString(s) {
 			hint = "hosts with a range of addresses have one in their name, too, such as w-[1-9]"
+		} else if login, ok := ParseJump(s); ok && login.User != "" {
+			hint = fmt.Sprintf("write the IP address alone, and ssh: {user: %s}", login.User)
+		} else if ok && strings.ContainsFunc(s, unicode.IsLetter) {
+			hint = fmt.Sprintf("write the IP address; to log in by name, add ssh: {host: %s}", login.Host)
 		}
 		r.fault(v.path, hint, "%q is not an IP address", s)
 		return netip.Addr{}

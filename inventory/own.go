@@ -24,12 +24,13 @@ func ownArguments() map[string]string {
 		"default-*-toleration-seconds": "podEvictionTimeout", "feature-gates": "featureGates", "hostname-override": "the name of the host",
 		"node-ip": "the address of the host", "node-labels": "the labels of the host", "oidc-*": "api: {oidc: ...}", "register-with-taints": "the taints of the host",
 		"service-cluster-ip-range": "network: {services: ...}", "service-account-issuer": "api: {serviceAccountIssuers: [URL]}", "bind-address": "exposeMetrics: true for metrics",
+		"node-cidr-mask-size*": "network: {nodeMask: ...} for IPv4",
 	}
 	for _, name := range []string{
 		"admission-control-config-file", "allocate-node-cidrs", "allow-privileged", "anonymous-auth", "authentication-*", "authorization-*",
 		"bootstrap-kubeconfig", "cert-dir", "client-ca-file", "cluster-name", "cluster-signing-*-file", "config", "config-dir", "emulated-version",
 		"emulation-forward-compatible", "encryption-provider-config*", "etcd-cafile", "etcd-certfile", "etcd-keyfile", "etcd-prefix", "etcd-servers", "kubeconfig",
-		"kubelet-certificate-authority", "kubelet-client-*", "leader-elect", "min-compatibility-version", "node-cidr-mask-size*", "node-monitor-*", "proxy-client-*-file",
+		"kubelet-certificate-authority", "kubelet-client-*", "leader-elect", "min-compatibility-version", "node-monitor-*", "proxy-client-*-file",
 		"requestheader-*", "root-ca-file", "root-dir", "secure-port", "service-account-key-file", "service-account-private-key-file",
 		"service-account-signing-*", "tls-cert-file", "tls-private-key-file", "tls-sni-cert-key", "token-auth-file", "use-service-account-credentials",
 		"write-config-to", "version", "help", "lock-file", "exit-on-lock-contention",

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/internal/yamlmerge"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -108,7 +109,7 @@ func read(in io.Reader, dir string) (*reader, file, error) {
 
 // joined returns what a file and its base files have, without defaults. The reader has the faults that it found.
 func joined(data []byte, dir string) (*reader, file, error) {
-	root, fault := document(data)
+	root, fault := merged(data)
 	if fault != nil {
 		return nil, file{}, Faults{*fault}
 	}
@@ -127,22 +128,36 @@ func Labels(text []byte, dir string) (map[string]string, error) {
 	return f.inv.Labels, err
 }
 
-// document returns the root node of data, which must be a single YAML document.
-func document(data []byte) (*yaml.Node, *Fault) {
-	dec := yaml.NewDecoder(bytes.NewReader(data))
-	var doc, more yaml.Node
-	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
-		return nil, &Fault{Line: 1, Problem: "the file is empty", Hint: "it starts with apiVersion: " + APIVersion}
-	} else if err != nil {
+// document returns the root node of data, which must have a single YAML document that is not empty.
+func document(data []byte) (root *yaml.Node, fault *Fault) {
+	for dec := yaml.NewDecoder(bytes.NewReader(data)); ; {
+		var doc yaml.Node
+		switch err := dec.Decode(&doc); {
+		case errors.Is(err, io.EOF) && root == nil:
+			return nil, &Fault{Line: 1, Problem: "the file is empty", Hint: "it starts with apiVersion: " + APIVersion}
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, syntaxFault(data, err)
+		case isNull(doc.Content[0]):
+		case root != nil:
+			return nil, &Fault{Line: doc.Line, Problem: "a second YAML document", Hint: "one file describes one cluster"}
+		default:
+			root = doc.Content[0]
+		}
+	}
+}
+
+// merged is document with its merge keys resolved.
+func merged(data []byte) (*yaml.Node, *Fault) {
+	root, fault := document(data)
+	if fault != nil {
+		return nil, fault
+	}
+	if err := yamlmerge.Resolve(root); err != nil {
 		return nil, syntaxFault(data, err)
 	}
-	switch err := dec.Decode(&more); {
-	case err == nil:
-		return nil, &Fault{Line: more.Line, Problem: "a second YAML document", Hint: "one file describes one cluster"}
-	case !errors.Is(err, io.EOF):
-		return nil, syntaxFault(data, err)
-	}
-	return doc.Content[0], nil
+	return root, nil
 }
 
 // tabbed matches a line with a tab in its indentation, for which yaml.v3 only

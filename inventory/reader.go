@@ -136,12 +136,25 @@ func (r *reader) unknownKey(path, key string, line int, read map[string]func(val
 	if len(known) > 50 {
 		hint = fmt.Sprintf("none of the %d known keys is similar", len(known))
 	}
-	if key == "<<" {
-		hint = "merge keys are not read: write the keys out"
+	if instead := loginHint(key); instead != "" && (read["ssh"] != nil || read["knownHosts"] != nil) {
+		hint = instead
 	} else if near := nearest.One(key, known); near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
 	r.faults = append(r.faults, Fault{Path: path, Line: line, Problem: fmt.Sprintf("unknown key %q", key), Hint: hint})
+}
+
+// loginHint says what replaces a key that other tools have for the login.
+func loginHint(key string) string {
+	switch strings.ToLower(strings.ReplaceAll(key, "_", "")) {
+	case "password", "pass":
+		return "remove it: `muster ssh-setup` asks for the password once and installs your key"
+	case "sudo", "become":
+		return "remove it: muster uses sudo for any user but root"
+	case "sudopassword", "becomepassword", "becomepass":
+		return "remove it: muster asks if sudo wants a password, or reads --sudo-password-file"
+	}
+	return ""
 }
 
 // list reads a sequence, item by item. An empty value is an empty list.
@@ -180,15 +193,21 @@ func (r *reader) text(v value) string {
 }
 
 func (r *reader) boolean(v value) (b, ok bool) {
-	s := r.text(v)
-	if s == "" {
+	s, hint := r.text(v), ""
+	switch strings.ToLower(s) {
+	case "":
 		return false, false
+	case "true":
+		return true, true
+	case "false":
+		return false, true
+	case "yes", "on":
+		hint = "write true"
+	case "no", "off":
+		hint = "write false"
 	}
-	if s != "true" && s != "false" {
-		r.fault(v.path, "", "%q is neither true nor false", s)
-		return false, false
-	}
-	return s == "true", true
+	r.fault(v.path, hint, "%q is neither true nor false", s)
+	return false, false
 }
 
 func (r *reader) port(v value) int {

@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -43,10 +45,26 @@ func newInventoryCheckCommand() *cobra.Command {
 func (o *inventoryCheckOptions) run(_ context.Context, s console.Streams, _ []string) error {
 	inv, err := inventoryfile.Read(o.File)
 	s.Warn(inv.API.OIDC.Warning())
+	warnOfVariables(s, inv)
 	if report := reportInventory(s.Out, o.Output, o.File, inv, err); report != nil {
 		return report
 	}
 	return err
+}
+
+// warnOfVariables names paths for SSH that look as if a shell or a template should expand them.
+func warnOfVariables(s console.Streams, inv inventory.Inventory) {
+	seen := make(map[string]bool)
+	for _, h := range inv.Hosts {
+		for hop := &h.SSH; hop != nil; hop = hop.Bastion {
+			for _, path := range slices.Concat(hop.Keys, hop.KnownHosts) {
+				if !seen[path] && (strings.Contains(path, "$") || strings.Contains(path, "{{")) {
+					s.Warn(path + ": variables are not expanded; write the path out, or begin it with ~/")
+				}
+				seen[path] = true
+			}
+		}
+	}
 }
 
 type inventoryShowOptions struct {
@@ -76,6 +94,7 @@ func (o *inventoryShowOptions) run(_ context.Context, s console.Streams, _ []str
 	if err != nil {
 		return err
 	}
+	warnOfVariables(s, inv)
 	explained, several, err := inventory.Explain(text, inventoryfile.Dir(o.File), o.File)
 	if err != nil {
 		return err
