@@ -21,8 +21,8 @@ func group(name string) ([]string, bool) {
 	switch name {
 	case "emulator": // make kernels
 		return lab.EmulatorPackages(), true
-	case "unit": // make unit, whose tests have OpenSSH's server as the other end, download with curl, and cut networks
-		return append(sshtest.Packages(), "curl", "iproute2", "nftables"), true
+	case "unit": // make unit, whose tests have OpenSSH's server as the other end, compare with Ansible, download with curl, and cut networks
+		return append(sshtest.Packages(), "ansible-core", "curl", "iproute2", "nftables"), true
 	case "arm64": // make arm64, and bundles for such hosts
 		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
 	case "scenarios": // make verify, which has emulated machines, a router with BGP, the network of a cloud, and Let's Encrypt's server for tests

@@ -19,6 +19,7 @@ type Draft struct {
 	About    string // comment at the top, in lines
 	Hosts    []Host
 	Left     []Left
+	Notes    []string // what the author should check
 	values   map[string]any
 	comments map[string]string // by paths
 }
@@ -63,7 +64,7 @@ func (a Addresses) MarshalYAML() (any, error) {
 // Left is something of another file that the inventory does not have.
 type Left struct {
 	Name   string // in the other file
-	Reason string // and what to do instead; empty if muster has nothing like it
+	Reason string // and what to do instead; empty if it was not read
 }
 
 // Set sets a value by the keys that lead to it. A value that is empty is not set.
@@ -136,6 +137,13 @@ func (d *Draft) Leave(name, reason string) {
 	}
 }
 
+// Note adds something that the author should check.
+func (d *Draft) Note(text string) {
+	if !slices.Contains(d.Notes, text) {
+		d.Notes = append(d.Notes, text)
+	}
+}
+
 // ShareSSH moves what all hosts have in common in their settings for SSH to the top of the file.
 func (d *Draft) ShareSSH() {
 	if len(d.Hosts) == 0 {
@@ -186,6 +194,9 @@ func (d *Draft) Settle() inventory.Faults {
 			path := d.setting(f.Path)
 			if path == nil || d.Get(path...) == nil {
 				continue
+			}
+			if strings.HasPrefix(f.Hint, "remove it") { // which is done here
+				f.Problem, f.Hint = "muster sets this itself", ""
 			}
 			d.Leave(fmt.Sprintf("%s: %v", f.Path, d.Get(path...)), strings.Trim(f.Problem+"; "+f.Hint, "; "))
 			d.remove(path...)

@@ -37,6 +37,9 @@ func (d *Draft) Text() []byte {
 		fmt.Fprintln(&out, comment(d.About))
 	}
 	out.Write(encode(root))
+	if len(d.Notes) > 0 {
+		fmt.Fprintf(&out, "\n# To check:\n# %s\n", strings.Join(d.NoteLines(width), "\n# "))
+	}
 	if len(d.Left) > 0 {
 		out.WriteString("\n# Not carried over:\n")
 		for _, line := range d.LeftLines(width) {
@@ -86,19 +89,30 @@ func (d *Draft) hostList() *yaml.Node {
 	return list
 }
 
-// LeftLines lists what is not carried over, in lines of at most so many characters as far as words allow. What muster
-// has nothing like is listed at the end.
+// LeftLines lists what is not carried over, in lines of at most so many characters as far as words allow. Names with
+// the same reason share an item, and those without one are the last.
 func (d *Draft) LeftLines(width int) []string {
-	var lines, others []string
+	var lines, reasons []string
+	names := make(map[string][]string)
 	for _, l := range d.Left {
-		if l.Reason == "" {
-			others = append(others, l.Name)
-			continue
+		if l.Reason != "" && names[l.Reason] == nil {
+			reasons = append(reasons, l.Reason)
 		}
-		lines = append(lines, wrap("- "+l.Name+": "+l.Reason, width, "  ")...)
+		names[l.Reason] = append(names[l.Reason], l.Name)
 	}
-	if len(others) > 0 {
-		lines = append(lines, wrap("- without a counterpart in muster: "+strings.Join(others, ", "), width, "  ")...)
+	for _, reason := range reasons {
+		lines = append(lines, wrap("- "+strings.Join(names[reason], ", ")+": "+reason, width, "  ")...)
+	}
+	if others := names[""]; others != nil {
+		lines = append(lines, wrap("- not read: "+strings.Join(others, ", "), width, "  ")...)
+	}
+	return lines
+}
+
+// NoteLines lists the notes in the same way.
+func (d *Draft) NoteLines(width int) (lines []string) {
+	for _, note := range d.Notes {
+		lines = append(lines, wrap("- "+note, width, "  ")...)
 	}
 	return lines
 }

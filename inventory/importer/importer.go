@@ -5,7 +5,6 @@
 package importer
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,12 +16,12 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
+	"github.com/muster-project/muster/internal/textfile"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/inventory/draft"
+	"github.com/muster-project/muster/inventory/importer/internal/ansible"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -30,13 +29,14 @@ import (
 const Formats = "an inventory of kubespray, a file of k0sctl, a configuration of kubeadm or its ConfigMap, " +
 	"the output of `kubectl get nodes -o yaml`, that of `terraform output -json`, or that of `vagrant ssh-config`"
 
-// maxSize bounds a file.
-const maxSize = 16 << 20
-
 // reading is a draft in the making.
 type reading struct {
 	*draft.Draft
-	etcd []string // names of the hosts with etcd; if it is empty, they are the control planes
+	source  string          // name of the file that is being read
+	named   map[string]int  // index in Hosts
+	etcd    map[string]bool // names of the hosts with etcd; if it is empty, they are the control planes
+	nodes   map[string]bool // names of the hosts that are from a running cluster
+	members []draft.Host    // of kubeadm's configuration, which these replace
 }
 
 // Read returns the draft of an inventory with all that the files have. A directory stands for an inventory of kubespray.
@@ -44,13 +44,16 @@ func Read(paths ...string) (*draft.Draft, error) { return ReadWithInput(nil, pat
 
 // ReadWithInput is Read in which the path "-" stands for in, unless that is nil.
 func ReadWithInput(in io.Reader, paths ...string) (*draft.Draft, error) {
-	r := &reading{Draft: new(draft.Draft)}
+	r := &reading{Draft: new(draft.Draft), named: map[string]int{}, etcd: map[string]bool{}, nodes: map[string]bool{}}
 	for _, path := range paths {
 		var err error
 		if path == "-" && in != nil {
-			path, err = "the standard input", r.stream(in, "")
+			path, err = standardInput, r.input(in)
 		} else {
 			err = r.file(path)
+		}
+		if err == nil && len(r.Hosts)+len(r.members) > ansible.MaxHosts {
+			err = ansible.ErrTooManyHosts
 		}
 		if err != nil {
 			return nil, fmt.Errorf("import %s: %w", path, err)
@@ -60,63 +63,108 @@ func ReadWithInput(in io.Reader, paths ...string) (*draft.Draft, error) {
 	return r.Draft, nil
 }
 
-func (r *reading) file(path string) error {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		if path = ansibleInventory(path); path == "" {
-			return errors.New("the directory has no hosts.yaml or inventory.ini: name the file of the inventory")
-		}
-	}
-	f, err := os.Open(path)
+const standardInput = "the standard input"
+
+func (r *reading) input(in io.Reader) error {
+	text, err := textfile.Read(in)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	return r.stream(f, path)
+	r.source = standardInput
+	return r.content(text, "")
 }
 
-func (r *reading) stream(in io.Reader, path string) error {
-	text, err := io.ReadAll(io.LimitReader(in, maxSize+1))
+func (r *reading) file(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		found := ansibleInventories(path)
+		if len(found) == 0 {
+			return errors.New("the directory has no hosts.yaml or inventory.ini: name the file of the inventory")
+		}
+		for _, other := range found[1:] {
+			r.Leave(other, "only "+found[0]+" of the directory is read; name the file to import another")
+		}
+		path = filepath.Join(path, found[0])
+	}
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	if len(text) > maxSize {
-		return fmt.Errorf("larger than %d MiB: is this the right file?", maxSize>>20)
-	}
+	r.source = filepath.Base(path)
 	return r.content(text, path)
 }
 
 // errFormat is returned for a text in another format.
 var errFormat = errors.New("its format is not known: muster reads " + Formats)
 
-// content reads a text in one of the formats. path is empty if it is a value in another file.
-func (r *reading) content(data []byte, path string) error {
-	if outputs, ok := terraformOutputs(data); ok {
-		r.terraform(outputs)
-		return nil
+// content reads a text in one of the formats. path is empty if it is not that of a file.
+func (r *reading) content(text, path string) error {
+	if outputs, ok := terraformOutputs([]byte(text)); ok {
+		return r.terraform(outputs)
 	}
-	docs, err := documents(data)
-	if err == nil && len(docs) > 0 && text(docs[0]["apiVersion"]) != "" {
-		for _, doc := range docs {
-			if err := r.object(doc); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	// PowerShell writes UTF-16.
-	if plain, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(data)); err == nil {
-		if at := vagrantStart.FindStringIndex(plain); at != nil {
-			return r.vagrant(plain, at[0])
-		}
-	}
-	if a, ok := parseAnsible(data, docs); ok {
-		r.kubespray(a, path)
-		return nil
+	docs, err := documents(text)
+	var inv *ansible.Inventory
+	switch {
+	case slices.ContainsFunc(docs, isObject):
+		return r.objects(docs)
+	case len(docs) == 1 && ansible.IsYAML(docs[0]):
+		inv, err = ansible.ParseYAML(docs[0])
+	case ansible.IsINI(text):
+		inv, err = ansible.ParseINI(text)
+	case vagrantStart.MatchString(text):
+		return r.vagrant(text, vagrantStart.FindStringIndex(text)[0])
+	case err != nil:
+		return fmt.Errorf("%w (as YAML: %s)", errFormat, strings.TrimPrefix(err.Error(), "yaml: "))
+	default:
+		return errFormat
 	}
 	if err != nil {
-		return fmt.Errorf("%w (as YAML: %w)", errFormat, err)
+		return err
 	}
-	return errFormat
+	return r.kubespray(inv, path)
+}
+
+func isObject(doc *yaml.Node) bool {
+	return doc.Kind == yaml.MappingNode && slices.ContainsFunc(doc.Content, func(key *yaml.Node) bool { return key.Value == "apiVersion" })
+}
+
+// objects reads the documents of a file.
+func (r *reading) objects(docs []*yaml.Node) error {
+	var all []tree
+	for _, doc := range docs {
+		if !isObject(doc) {
+			r.Leave(fmt.Sprintf("the document on line %d", doc.Line), "it has no apiVersion")
+			continue
+		}
+		var v any
+		err := doc.Decode(&v)
+		if e, ok := errors.AsType[*yaml.TypeError](err); ok {
+			return errors.New(e.Errors[0])
+		} else if err != nil {
+			return err
+		}
+		object, _ := asTree(withTextKeys(v))
+		all = append(all, object)
+	}
+	return r.list(all)
+}
+
+// list reads objects. Those of other kinds are named, unless there are only such.
+func (r *reading) list(objects []tree) error {
+	unknown := 0
+	for _, o := range objects {
+		name := strings.TrimSpace(text(o["kind"]) + " " + text(o.section("metadata")["name"]))
+		err := r.object(o)
+		if errors.Is(err, errFormat) || errors.Is(err, errConfigMap) {
+			if unknown++; unknown < len(objects) {
+				r.Leave(name, "save it in a file of its own, and list that under `manifests`")
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // object reads an object with an apiVersion.
@@ -125,34 +173,41 @@ func (r *reading) object(doc tree) error {
 	group, _, _ := strings.Cut(version, "/")
 	switch {
 	case group == "k0sctl.k0sproject.io":
-		r.k0sctl(doc)
+		return r.k0sctl(doc)
 	case group == "k0s.k0sproject.io":
 		r.k0s(doc, "")
+		r.left(doc, "")
 	case group == "kubeadm.k8s.io", group == "kubelet.config.k8s.io", group == "kubeproxy.config.k8s.io":
 		r.kubeadm(doc, kind)
 	case version == "v1" && kind == "ConfigMap":
 		return r.configMap(doc)
-	case version == "v1" && (kind == "Node" || kind == "List" || kind == "NodeList"):
-		r.nodes(doc, kind)
+	case version == "v1" && kind == "Node":
+		r.node(doc)
+	case version == "v1" && (kind == "List" || kind == "NodeList"):
+		items := doc.items("items")
+		for _, item := range items {
+			if item["kind"] == nil || item["kind"] == "Node" { // the API's own list has no kinds
+				item["apiVersion"], item["kind"] = version, "Node"
+			}
+		}
+		return r.list(items)
 	default:
 		return fmt.Errorf("%w; this is %s", errFormat, strings.TrimSpace(kind+" "+version))
 	}
 	return nil
 }
 
-// documents decodes the mappings of a YAML file, which can be JSON.
-func documents(text []byte) ([]tree, error) {
-	var all []tree
-	dec := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var doc map[string]any
+// documents returns those of a YAML file, which can be JSON, that are not empty.
+func documents(text string) (all []*yaml.Node, err error) {
+	for dec := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var doc yaml.Node
 		if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 			return all, nil
 		} else if err != nil {
 			return nil, err
 		}
-		if doc, ok := withTextKeys(doc).(map[string]any); ok && doc != nil {
-			all = append(all, doc)
+		if doc.Content[0].Tag != "!!null" {
+			all = append(all, doc.Content[0])
 		}
 	}
 }
@@ -228,35 +283,11 @@ func (r *reading) complete() {
 	r.cluster("demo")
 	if r.Get("kubernetes") == nil {
 		r.Set(kubernetes.Newest().Version, "kubernetes")
+		r.Say("kubernetes", "The files name no version: this is the newest.")
 	}
-	for i := range r.Hosts {
-		h := &r.Hosts[i]
-		member := slices.Contains(r.etcd, h.Name) || len(r.etcd) == 0 && slices.Contains(h.Roles, inventory.ControlPlane)
-		if member && !slices.Contains(h.Roles, inventory.Etcd) {
-			h.Roles = append(h.Roles, inventory.Etcd)
-		}
-		slices.Sort(h.Roles)
-		if len(h.Address) > 0 && h.SSH.Host == h.Address[0] {
-			h.SSH.Host = ""
-		}
-		if h.SSH.Port == 22 {
-			h.SSH.Port = 0
-		}
-	}
-	if len(r.Hosts) == 0 {
-		r.Leave("hosts", "the files have none; import the output of `kubectl get nodes -o yaml` as well, or write them into this file")
-	}
+	r.addMembers()
+	r.completeHosts()
 	r.ShareSSH()
-}
-
-// host returns the entry of a host, which it adds if there is none yet.
-func (r *reading) host(name string) *draft.Host {
-	i := slices.IndexFunc(r.Hosts, func(h draft.Host) bool { return h.Name == name })
-	if i < 0 {
-		i = len(r.Hosts)
-		r.Hosts = append(r.Hosts, draft.Host{Name: name})
-	}
-	return &r.Hosts[i]
 }
 
 // left lists what was not read of a file.
@@ -266,12 +297,12 @@ func (r *reading) left(t tree, prefix string) {
 	}
 }
 
-// ansibleInventory returns the file of an inventory in a directory.
-func ansibleInventory(dir string) string {
+// ansibleInventories returns the names of the inventories in a directory.
+func ansibleInventories(dir string) (names []string) {
 	for _, name := range []string{"hosts.yaml", "hosts.yml", "inventory.yaml", "inventory.yml", "inventory.ini", "hosts.ini", "hosts"} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
-			return filepath.Join(dir, name)
+			names = append(names, name)
 		}
 	}
-	return ""
+	return names
 }

@@ -4,70 +4,136 @@ package importer
 
 import (
 	"fmt"
+	"maps"
 	"net"
-	"net/netip"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/inventory/draft"
+	"github.com/muster-project/muster/inventory/importer/internal/ansible"
 )
 
 // k0sctl reads a Cluster of k0sctl.
-func (r *reading) k0sctl(doc tree) {
+func (r *reading) k0sctl(doc tree) error {
+	if hosts, _ := doc.section("spec")["hosts"].([]any); len(hosts) > ansible.MaxHosts {
+		return ansible.ErrTooManyHosts
+	}
+	r.substitute(map[string]any(doc), "")
 	r.cluster(doc.text("metadata", "name"))
-	spec := doc.section("spec")
-	hosts, _ := spec.take("hosts").([]any)
 	counts := make(map[string]int)
-	for i, item := range hosts {
-		h, _ := asTree(item)
-		role := h.text("role")
+	for i, h := range doc.items("spec", "hosts") {
+		place := fmt.Sprintf("spec.hosts[%d]", i)
+		switch {
+		case h.yes("reset"):
+			r.Leave(place, "k0sctl removes a host with reset: true")
+			continue
+		case h["winRM"] != nil:
+			r.Leave(place, onlyLinux)
+			continue
+		}
 		kind := "controller"
-		if role == "worker" {
-			kind = role
+		if h["role"] == "worker" {
+			kind = "worker"
 		}
 		counts[kind]++
-		r.Hosts = append(r.Hosts, k0sctlHost(h, role, fmt.Sprintf("%s-%d", kind, counts[kind])))
-		r.left(h, fmt.Sprintf("spec.hosts[%d]", i))
+		host := k0sctlHost(h)
+		if host.Name == "" {
+			host.Name = fmt.Sprintf("%s-%d", kind, counts[kind])
+			r.Note("Hosts without a hostname are numbered; k0s uses the machines' own names.")
+		}
+		r.from(&host, place)
+		r.named[host.Name], r.Hosts = len(r.Hosts), append(r.Hosts, host)
+		r.left(h, place)
 	}
-	k0s := spec.section("k0s")
-	r.version("spec.k0s.version", k0s.text("version"))
-	if config := k0s.section("config"); len(config) > 0 {
+	r.version("spec.k0s.version", doc.text("spec", "k0s", "version"))
+	if config := doc.section("spec", "k0s", "config"); len(config) > 0 {
 		r.k0s(config, "spec.k0s.config.")
 	}
-	r.left(k0s, "spec.k0s")
-	r.left(spec, "spec")
 	r.left(doc, "")
+	return nil
 }
 
-// k0sctlHost returns a host. Its name in the file is the fallback: k0sctl uses that of the machine.
-func k0sctlHost(h tree, role, fallback string) draft.Host {
+const onlyLinux = "muster installs only on Linux"
+
+// substitute replaces environment variables, as k0sctl does. A value that needs one which is not set is named and dropped.
+func (r *reading) substitute(v any, path string) any {
+	switch v := v.(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			if key != "hooks" { // commands for a shell, which are not read
+				v[key] = r.substitute(v[key], strings.TrimPrefix(path+"."+key, "."))
+			}
+		}
+	case []any:
+		for i, item := range v {
+			v[i] = r.substitute(item, fmt.Sprintf("%s[%d]", path, i))
+		}
+	case string:
+		return r.expand(v, path)
+	}
+	return v
+}
+
+var (
+	home        = regexp.MustCompile(`^\$(HOME|\{HOME\})/`)
+	withDefault = regexp.MustCompile(`^(\w+):?[-=](.*)$`)
+)
+
+func (r *reading) expand(s, path string) string {
+	complete := true
+	s = os.Expand(home.ReplaceAllLiteralString(s, "~/"), func(name string) string {
+		m := withDefault.FindStringSubmatch(name)
+		if m != nil {
+			name = m[1]
+		}
+		switch value := os.Getenv(name); {
+		case name == "$":
+			return name
+		case value != "":
+			r.Note("$" + name + " is replaced with its value in your environment.")
+			return value
+		case m != nil && !strings.Contains(m[2], "$"):
+			r.Note("$" + name + " is not set, so the file's default is used.")
+			return m[2]
+		}
+		complete = false
+		r.Leave(path, "set $"+name+" and import again")
+		return ""
+	})
+	if !complete {
+		return ""
+	}
+	return s
+}
+
+func k0sctlHost(h tree) draft.Host {
 	host := draft.Host{Name: strings.ToLower(h.text("hostname"))}
-	if host.Name == "" {
-		host.Name, host.Comment = fallback, "k0s uses the machine's own name"
+	installFlags(h, &host)
+	switch role, untainted := h.text("role"), h.yes("noTaints"); {
+	case role == "worker":
+		host.Roles = []inventory.Role{inventory.Worker}
+	case role == "single", strings.HasSuffix(role, "+worker") && untainted:
+		host.Roles = []inventory.Role{inventory.ControlPlane, inventory.Worker}
+	case slices.Contains([]string{"controller", "server"}, strings.TrimSuffix(role, "+worker")): // muster's are nodes with a taint
+		host.Roles = []inventory.Role{inventory.ControlPlane}
+	default:
+		h["role"] = role
 	}
-	if strings.HasPrefix(role, "controller") || role == "single" || role == "server" {
-		host.Roles = append(host.Roles, inventory.ControlPlane)
-	}
-	if strings.Contains(role, "worker") || role == "single" {
-		host.Roles = append(host.Roles, inventory.Worker)
-	}
-	h.take("noTaints") // muster has no taint on control planes that are workers
 	for _, kind := range []string{"ssh", "openSSH"} {
 		if s := h.section(kind); len(s) > 0 {
 			host.SSH = draft.SSH{Host: s.text("address"), Port: s.number("port"), User: s.text("user"), Key: s.text("keyPath")}
-			if b := s.section("bastion"); len(b) > 0 {
+			if b := s.section("bastion"); text(b["address"]) != "" {
 				host.SSH.Bastion = bastionText(b.text("user"), b.text("address"), b.number("port"))
-				s["bastion"] = b // with what is left of it
 			}
-			h[kind] = s
+			break
 		}
 	}
-	if address := firstText(h.text("privateAddress"), host.SSH.Host); address != "" {
-		if _, err := netip.ParseAddr(address); err == nil {
-			host.Address = draft.Addresses{address}
-		}
+	if address := h.text("privateAddress"); address != "" || isAddress(host.SSH.Host) {
+		host.Address = draft.Addresses{firstText(address, host.SSH.Host)}
 	}
-	installFlags(h, &host)
 	return host
 }
 
@@ -84,28 +150,21 @@ func bastionText(user, address string, port int) string {
 
 // installFlags takes the labels and taints from the flags of `k0s install`.
 func installFlags(h tree, host *draft.Host) {
-	var others []any
 	for _, flag := range h.texts("installFlags") {
-		name, value, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
-		if value == "" {
-			name, value, _ = strings.Cut(name, " ")
+		name, value := flag, "true"
+		if i := strings.IndexAny(flag, "= "); i >= 0 {
+			name, value = flag[:i], strings.Trim(flag[i+1:], `"' `)
 		}
-		value = unquote(value)
-		switch name {
-		case "labels":
-			host.Labels = make(map[string]string)
-			for pair := range strings.SplitSeq(value, ",") {
-				key, v, _ := strings.Cut(pair, "=")
-				host.Labels[key] = v
-			}
-		case "taints":
-			host.Taints = strings.Split(value, ",")
-		default:
-			others = append(others, flag)
+		switch {
+		case name == "--labels" && name != flag:
+			addLabels(host, texts(value))
+		case name == "--taints" && name != flag:
+			host.Taints = append(host.Taints, texts(value)...)
+		case name == "--no-taints":
+			h["noTaints"] = value
+		case strings.HasPrefix(name, "-"):
+			h["installFlags."+name] = true // named without its value, which can be secret
 		}
-	}
-	if len(others) > 0 {
-		h["installFlags"] = others
 	}
 }
 
@@ -117,12 +176,13 @@ func (r *reading) k0s(doc tree, prefix string) {
 		r.cluster(name)
 	}
 	api, network := doc.section("spec", "api"), doc.section("spec", "network")
+	port := firstText(api.text("port"), apiPort)
+	r.port(prefix+"spec.api.port", port)
 	if external := api.text("externalAddress"); external != "" {
-		r.Set(net.JoinHostPort(external, firstText(api.text("port"), "6443")), "api", "endpoint")
+		r.Set(net.JoinHostPort(external, port), "api", "endpoint")
 	}
 	r.Set(api.texts("sans"), "api", "names")
 	r.arguments(inventory.APIServer, api.take("extraArgs"))
-	r.left(api, prefix+"spec.api")
 
 	pods, services := []string{firstText(network.text("podCIDR"), "10.244.0.0/16")}, []string{firstText(network.text("serviceCIDR"), "10.96.0.0/12")}
 	if stack := network.section("dualStack"); stack.yes("enabled") {
@@ -139,12 +199,9 @@ func (r *reading) k0s(doc tree, prefix string) {
 	}
 	proxy := network.section("kubeProxy")
 	r.proxy(proxy.text("mode"), proxy.yes("disabled"))
-	r.left(proxy, prefix+"spec.network.kubeProxy")
-	r.left(network, prefix+"spec.network")
 
 	r.arguments(inventory.ControllerManager, doc.take("spec", "controllerManager", "extraArgs"))
 	r.arguments(inventory.Scheduler, doc.take("spec", "scheduler", "extraArgs"))
-	r.left(doc, strings.TrimSuffix(prefix, "."))
 }
 
 // proxy sets what carries Services. IPVS is what muster's own proxy uses.
@@ -152,6 +209,7 @@ func (r *reading) proxy(mode string, disabled bool) {
 	switch {
 	case disabled:
 		r.Set(inventory.NoProxy, "network", "proxy")
+		r.Note("network.proxy is none, so Services work only if the pod network implements them. flannel does not.")
 	case mode == inventory.IPTables || mode == inventory.NFTables:
 		r.Set(inventory.KubeProxy, "network", "proxy")
 		r.Set(mode, "network", "kubeProxyMode")
@@ -165,13 +223,20 @@ func (r *reading) arguments(program string, v any) {
 		all = make(tree)
 		for _, item := range items {
 			if one, ok := asTree(item); ok {
-				all[one.text("name")] = one.take("value")
+				name := one.text("name")
+				if all[name] != nil {
+					r.Leave("the repeated argument "+name+" of "+program, "only its last value is used")
+				}
+				all[name] = one.take("value")
 			}
 		}
 	}
 	oidc := map[string]string{"oidc-issuer-url": "issuer", "oidc-client-id": "clientID", "oidc-username-claim": "usernameClaim", "oidc-groups-claim": "groupsClaim"}
-	for name, value := range all {
-		if key, isOIDC := oidc[name]; isOIDC {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		value := all[name]
+		if text(value) == "" {
+			r.Leave("the argument "+name+" of "+program, "it has no value")
+		} else if key, isOIDC := oidc[name]; isOIDC {
 			r.Set(text(value), "api", "oidc", key)
 		} else {
 			r.Set(text(value), "arguments", program, name)

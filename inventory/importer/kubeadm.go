@@ -5,10 +5,14 @@ package importer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/inventory/draft"
 )
 
 // kubeadm reads an object of a configuration of kubeadm.
@@ -56,7 +60,7 @@ func (r *reading) clusterConfiguration(doc tree) {
 	if validity := doc.text("certificateValidityPeriod"); validity != "" {
 		r.Set(validity, "certificates", "validity")
 	}
-	if external := doc.section("etcd", "external"); len(external) > 0 {
+	if doc.take("etcd", "external") != nil {
 		r.Leave("etcd.external", "muster has etcd on hosts of the cluster: 1, 3 or 5 of them need the role etcd")
 	}
 	if dir := doc.text("etcd", "local", "dataDir"); dir != "" && dir != "/var/lib/etcd" {
@@ -66,99 +70,139 @@ func (r *reading) clusterConfiguration(doc tree) {
 
 // member reads the host of an InitConfiguration or a JoinConfiguration.
 func (r *reading) member(doc tree, kind string) {
-	node := doc.section("nodeRegistration")
-	endpoint := doc.section("localAPIEndpoint")
-	isPlane := kind == "InitConfiguration"
-	if plane := doc.section("controlPlane"); len(plane) > 0 {
-		isPlane, endpoint = true, plane.section("localAPIEndpoint")
+	node, plane := doc.section("nodeRegistration"), doc
+	if kind == "JoinConfiguration" {
+		plane = doc.section("controlPlane")
 	}
-	name := node.text("name")
-	if name == "" {
-		doc["nodeRegistration"] = node
+	r.port(kind+" bindPort", plane.text("localAPIEndpoint", "bindPort"))
+	h := draft.Host{Name: nodeName(node.text("name")), Roles: []inventory.Role{inventory.Worker}}
+	r.from(&h, kind)
+	if items := node.items("kubeletExtraArgs"); items != nil { // a mapping before v1beta4
+		byName := tree{}
+		for _, item := range items {
+			name := item.text("name")
+			byName[name] = strings.TrimPrefix(byName.text(name)+","+item.text("value"), ",")
+		}
+		node["kubeletExtraArgs"] = byName
+	}
+	addLabels(&h, node.texts("kubeletExtraArgs", "node-labels"))
+	h.Address = node.texts("kubeletExtraArgs", "node-ip")
+	switch address := plane.text("localAPIEndpoint", "advertiseAddress"); {
+	case address == "", address == "0.0.0.0", address == "::", slices.Contains(h.Address, address):
+	case address == "1.2.3.4":
+		r.Leave("advertiseAddress: "+address, "this is the placeholder of `kubeadm config print`")
+	case h.Address != nil:
+		r.Leave("advertiseAddress: "+address, "a host has one address, and that of node-ip is used")
+	default:
+		h.Address = draft.Addresses{address}
+	}
+	if h.Name == "" && h.Address == nil {
+		r.Leave("the host of the "+kind, "it has neither a name nor an address")
 		return
 	}
-	h := r.host(name)
-	if address := endpoint.text("advertiseAddress"); address != "" && len(h.Address) == 0 {
-		h.Address = []string{address}
+	byDefault := node["taints"] == nil
+	if tainted := addTaints(&h, node.items("taints")); plane != nil {
+		h.Roles = planeRoles(tainted || byDefault)
 	}
-	h.Roles = []inventory.Role{inventory.Worker}
-	if isPlane {
-		h.Roles = []inventory.Role{inventory.ControlPlane}
-	}
-	taints, _ := node.take("taints").([]any)
-	h.Taints = taintTexts(taints)
-	doc["nodeRegistration"] = node
+	r.members = append(r.members, h)
 }
 
-// taintTexts returns taints without those that follow from the roles and the state of a node.
-func taintTexts(taints []any) []string {
-	var all []string
-	for _, item := range taints {
-		t, _ := asTree(item)
-		key, value, effect := t.text("key"), t.text("value"), t.text("effect")
-		if strings.HasPrefix(key, "node-role.kubernetes.io/") || strings.HasPrefix(key, "node.kubernetes.io/") || key == "" {
+// addMembers adds the hosts of kubeadm's configuration, except those that a Node describes as they are now.
+func (r *reading) addMembers() {
+	for n, m := range r.members {
+		i := slices.IndexFunc(r.Hosts, func(h draft.Host) bool {
+			return len(m.Address) > 0 && slices.Contains(h.Address, m.Address[0])
+		})
+		switch {
+		case i >= 0:
+			m.Name = r.Hosts[i].Name
+		case len(r.nodes) > 0 && m.Name == "":
+			r.Leave("the host at "+m.Address[0], "no Node has this address")
 			continue
+		case m.Name == "":
+			m.Name = numbered(m.Roles[0], n+1)
 		}
-		all = append(all, strings.TrimSuffix(key+"="+value, "=")+":"+effect)
+		if !r.nodes[m.Name] {
+			h := r.host(m.Name, m.Address...)
+			m.Address, m.SSH, m.Comment = h.Address, h.SSH, strings.TrimPrefix(h.Comment+"; "+m.Comment, "; ")
+			m.Zone = firstText(m.Zone, h.Zone)
+			*h = m
+		}
 	}
-	return all
 }
+
+// masterLabel is the label and the taint of control planes before Kubernetes 1.25.
+const masterLabel = "node-role.kubernetes.io/master"
+
+// planeRoles returns the roles of a control plane: muster gives it the taint unless it is a worker.
+func planeRoles(tainted bool) []inventory.Role {
+	if tainted {
+		return []inventory.Role{inventory.ControlPlane}
+	}
+	return []inventory.Role{inventory.ControlPlane, inventory.Worker}
+}
+
+// addTaints adds those that follow neither from the roles nor from the state of a node. It reports whether
+// that of control planes is among them.
+func addTaints(h *draft.Host, taints []tree) (ofPlane bool) {
+	for _, t := range taints {
+		switch key, value, effect := t.text("key"), t.text("value"), t.text("effect"); {
+		case (key == inventory.ControlPlane.Label() || key == masterLabel) && effect == "NoSchedule":
+			ofPlane = true
+		case !strings.HasPrefix(key, "node.kubernetes.io/") && !strings.HasPrefix(key, "node.cloudprovider.kubernetes.io/"):
+			h.Taints = append(h.Taints, strings.TrimSuffix(key+"="+value, "=")+":"+effect)
+		}
+	}
+	return ofPlane
+}
+
+var errConfigMap = errors.New("the ConfigMap has no ClusterConfiguration: export kubeadm-config with `kubectl -n kube-system get configmap kubeadm-config -o yaml`")
 
 // configMap reads the ConfigMap kubeadm-config, in which a cluster keeps its configuration.
 func (r *reading) configMap(doc tree) error {
-	data := doc.text("data", "ClusterConfiguration")
-	if data == "" {
-		return errors.New("the ConfigMap has no ClusterConfiguration: export kubeadm-config with `kubectl -n kube-system get configmap kubeadm-config -o yaml`")
+	docs, err := documents(doc.text("data", "ClusterConfiguration"))
+	if err != nil {
+		return fmt.Errorf("read the ClusterConfiguration of the ConfigMap: %w", err)
 	}
-	docs, err := documents([]byte(data))
-	if err != nil || len(docs) != 1 {
-		return fmt.Errorf("the ClusterConfiguration of the ConfigMap is no YAML: %w", err)
+	if len(docs) == 0 {
+		return errConfigMap
 	}
-	return r.object(docs[0])
+	return r.objects(docs)
 }
 
-// nodes reads the output of `kubectl get nodes`.
-func (r *reading) nodes(doc tree, kind string) {
-	items := []any{map[string]any(doc)}
-	if kind != "Node" {
-		items, _ = doc["items"].([]any)
+// ofPrograms matches labels that cloud providers, Node Feature Discovery and kubeadm set.
+var ofPrograms = regexp.MustCompile(`^(.*\.)?(node|beta)\.kubernetes\.io/`)
+
+// node reads a Node of `kubectl get nodes`.
+func (r *reading) node(node tree) {
+	name, labels := node.text("metadata", "name"), node.section("metadata", "labels")
+	if labels["kubernetes.io/os"] == "windows" {
+		r.Leave("Node "+name, onlyLinux)
+		return
 	}
-	for _, item := range items {
-		node, _ := asTree(item)
-		name := node.text("metadata", "name")
-		if name == "" {
-			continue
+	var addresses []string
+	for _, a := range node.items("status", "addresses") {
+		address := a.text("address")
+		sameFamily := func(other string) bool { return strings.Contains(other, ":") == strings.Contains(address, ":") }
+		if a["type"] == "InternalIP" && !slices.ContainsFunc(addresses, sameFamily) {
+			addresses = append(addresses, address)
+		} else if isAddress(address) && !slices.Contains(addresses, address) {
+			r.Leave("further addresses of Nodes", "the first InternalIP is used; if SSH needs another, write it as ssh.host")
 		}
-		h := r.host(name)
-		h.Address = nil // which can be from an InitConfiguration
-		addresses, _ := node.take("status", "addresses").([]any)
-		for _, a := range addresses {
-			if one, ok := asTree(a); ok && text(one["type"]) == "InternalIP" && len(h.Address) < 2 {
-				h.Address = append(h.Address, text(one["address"]))
-			}
-		}
-		taints, _ := node.take("spec", "taints").([]any)
-		h.Taints = taintTexts(taints)
-		labels := node.section("metadata", "labels")
-		h.Region, h.Zone, h.Rack = labels.text(inventory.RegionLabel), labels.text(inventory.ZoneLabel), labels.text(inventory.RackLabel)
-		_, plane := labels["node-role.kubernetes.io/control-plane"]
-		_, worker := labels["node-role.kubernetes.io/worker"]
-		h.Roles = nil
-		if plane {
-			h.Roles = append(h.Roles, inventory.ControlPlane)
-		}
-		if worker || !plane {
-			h.Roles = append(h.Roles, inventory.Worker)
-		}
-		for key, value := range labels {
-			if domain, _, _ := strings.Cut(key, "/"); strings.HasSuffix(domain, "kubernetes.io") || strings.HasSuffix(domain, "k8s.io") {
-				continue // programs of Kubernetes set them
-			}
-			if h.Labels == nil {
-				h.Labels = make(map[string]string)
-			}
-			h.Labels[key] = text(value)
-		}
-		r.version("kubeletVersion", node.text("status", "nodeInfo", "kubeletVersion"))
 	}
+	h := r.host(name, addresses...)
+	r.from(h, "Node")
+	r.nodes[name], h.Taints, h.Roles = true, nil, []inventory.Role{inventory.Worker}
+	tainted := addTaints(h, node.items("spec", "taints"))
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		if key == inventory.ControlPlane.Label() || key == masterLabel {
+			h.Roles = planeRoles(tainted)
+		}
+		addLabel(h, key, text(labels[key]))
+		if _, added := h.Labels[key]; added && ofPrograms.MatchString(key) {
+			delete(h.Labels, key)
+			r.Leave(key, "programs usually set such labels; write it under labels if you did")
+		}
+	}
+	r.version("kubeletVersion", node.text("status", "nodeInfo", "kubeletVersion"))
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // tree is the content of a file. What is read of it is removed, so that the rest is what was not carried over.
@@ -15,32 +16,67 @@ type tree map[string]any
 
 // take removes a value and returns it, or nil.
 func (t tree) take(path ...string) any {
-	at := t
-	for _, key := range path[:len(path)-1] {
-		below, ok := asTree(at[key])
-		if !ok {
-			return nil
-		}
-		at = below
-	}
-	last := path[len(path)-1]
-	v := at[last]
-	delete(at, last)
-	return v
+	return takeAs(t, path, func(v any) (any, bool) { return v, true })
 }
 
-// section removes a mapping and returns it; it is empty if there is none.
+// takeAs removes a value only if read understands it.
+func takeAs[T any](t tree, path []string, read func(any) (T, bool)) T {
+	parent, last := t.section(path[:len(path)-1]...), path[len(path)-1]
+	value, ok := read(parent[last])
+	if ok {
+		delete(parent, last)
+	}
+	return value
+}
+
+// section returns a mapping, which stays a part of t; it is nil if there is none.
 func (t tree) section(path ...string) tree {
-	if below, ok := asTree(t.take(path...)); ok {
-		return below
+	for _, key := range path {
+		t, _ = asTree(t[key])
 	}
-	return tree{}
+	return t
 }
 
-func (t tree) text(path ...string) string    { return text(t.take(path...)) }
-func (t tree) texts(path ...string) []string { return texts(t.take(path...)) }
-func (t tree) number(path ...string) int     { return number(t.take(path...)) }
-func (t tree) yes(path ...string) bool       { return strings.EqualFold(t.text(path...), "true") }
+func (t tree) text(path ...string) string {
+	return takeAs(t, path, func(v any) (string, bool) { return text(v), text(v) != "" })
+}
+
+func (t tree) texts(path ...string) []string {
+	return takeAs(t, path, func(v any) ([]string, bool) {
+		items, _ := v.([]any)
+		return texts(v), len(texts(v)) >= max(1, len(items))
+	})
+}
+
+func (t tree) number(path ...string) int {
+	return takeAs(t, path, func(v any) (int, bool) { return number(v), number(v) != 0 })
+}
+
+func (t tree) yes(path ...string) bool { return takeAs(t, path, boolean) }
+
+// items removes a list of mappings and returns them.
+func (t tree) items(path ...string) []tree {
+	return takeAs(t, path, func(v any) (all []tree, ok bool) {
+		items, ok := v.([]any)
+		for _, item := range items {
+			if one, is := asTree(item); is {
+				all = append(all, one)
+			}
+		}
+		return all, ok && len(all) == len(items)
+	})
+}
+
+// boolean reads the words of YAML 1.1, which Ansible and k0sctl use.
+func boolean(v any) (value, ok bool) {
+	switch strings.ToLower(text(v)) {
+	case "true", "yes", "on", "1":
+		return true, true
+	case "false", "no", "off", "0":
+		return false, true
+	}
+	return false, false
+}
 
 func asTree(v any) (tree, bool) {
 	switch v := v.(type) {
@@ -55,8 +91,10 @@ func asTree(v any) (tree, bool) {
 // text returns a single value as it is written, or nothing.
 func text(v any) string {
 	switch v := v.(type) {
-	case nil, map[string]any, tree, []any:
+	case nil, map[string]any, map[any]any, tree, []any:
 		return ""
+	case time.Time:
+		return v.Format(time.DateOnly)
 	case float64: // of JSON, which has no other numbers
 		return strconv.FormatFloat(v, 'f', -1, 64)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/inventory/draft"
+	"github.com/muster-project/muster/inventory/importer/internal/ansible"
 )
 
 var (
@@ -33,6 +34,7 @@ var vagrantIgnored = []string{
 // vagrant reads the output of `vagrant ssh-config`, whose first machine begins at start.
 func (r *reading) vagrant(text string, start int) error {
 	var names []string // the last is that of the machine being read
+	seen := make(map[string]bool)
 	number := strings.Count(text[:start], "\n")
 	for line := range strings.Lines(text[start:]) {
 		number++
@@ -51,12 +53,16 @@ func (r *reading) vagrant(text string, start int) error {
 			}
 			continue
 		}
-		if slices.Contains(names, nodeName(value)) || strings.ContainsAny(value, "*?! \t") {
+		if seen[nodeName(value)] || strings.ContainsAny(value, "*?! \t") {
 			return fmt.Errorf("line %d: Host %s does not name one more machine: import what `vagrant ssh-config` prints without --host", number, value)
 		}
-		names = append(names, r.host(nodeName(value)).Name)
+		h := r.host(nodeName(value))
+		r.from(h, fmt.Sprintf("line %d", number))
+		if names, seen[h.Name] = append(names, h.Name), true; len(names) > ansible.MaxHosts {
+			return ansible.ErrTooManyHosts
+		}
 	}
-	r.vagrantRoles(names)
+	r.vagrantRoles(seen)
 	if unknown := slices.DeleteFunc(names, func(name string) bool { return len(r.host(name).Address) > 0 }); len(unknown) > 0 {
 		r.Leave("the addresses of "+strings.Join(unknown, ", "),
 			"Vagrant prints only how this computer reaches them; give each a private_network in the Vagrantfile, and write that address as its `address`")
@@ -104,23 +110,25 @@ func (r *reading) vagrantOption(h *draft.Host, key, value string) error {
 }
 
 // vagrantRoles assigns roles by the names of the machines, as Vagrant has none.
-func (r *reading) vagrantRoles(names []string) {
+func (r *reading) vagrantRoles(names map[string]bool) {
 	var hosts []*draft.Host
 	for i := range r.Hosts {
-		if h := &r.Hosts[i]; len(h.Roles) == 0 && slices.Contains(names, h.Name) {
+		if h := &r.Hosts[i]; len(h.Roles) == 0 && names[h.Name] {
 			hosts = append(hosts, h)
 		}
 	}
 	if len(hosts) == 0 {
 		return
 	}
-	r.Say("hosts", "The roles are guessed from the names of the machines: check them.")
+	r.Note("The roles are guessed from the names of the machines.")
 	for _, h := range hosts {
 		switch {
+		case slices.ContainsFunc(words(h.Name), notNode.MatchString):
+			r.Note(h.Name + " has no role, as its name is not that of a node: delete it, or give it one.")
 		case planeName.MatchString(h.Name):
 			h.Roles = []inventory.Role{inventory.ControlPlane}
 		case strings.Contains(h.Name, "etcd"):
-			r.etcd = append(r.etcd, h.Name)
+			r.etcd[h.Name] = true
 		default:
 			h.Roles = []inventory.Role{inventory.Worker}
 		}

@@ -66,7 +66,7 @@ func (o *inventoryNewOptions) run(ctx context.Context, s console.Streams, args [
 	}
 	d.Set(o.key, "ssh", "key")
 	d.Set(o.bastion, "ssh", "bastion")
-	return writeDraft(s, d, o.file)
+	return writeDraft(ctx, s, d, o.file)
 }
 
 func addNewFile(cmd *cobra.Command, file *string) {
@@ -153,15 +153,26 @@ func newInventoryImportCommand() *cobra.Command {
 	return cmd
 }
 
-func (o *inventoryImportOptions) run(_ context.Context, s console.Streams, paths []string) error {
+func (o *inventoryImportOptions) run(ctx context.Context, s console.Streams, paths []string) error {
 	if err := isFree(o.file); err != nil {
 		return err
 	}
-	d, err := importer.ReadWithInput(s.In, paths...)
-	if err != nil {
-		return err
+	var d *draft.Draft
+	read := make(chan error, 1)
+	go func() { // a read of a pipe or a terminal cannot be cancelled
+		var err error
+		d, err = importer.ReadWithInput(s.In, paths...)
+		read <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case err := <-read:
+		if err != nil {
+			return err
+		}
+		return writeDraft(ctx, s, d, o.file)
 	}
-	return writeDraft(s, d, o.file)
 }
 
 // isFree returns an error if there is a file already.
@@ -176,8 +187,11 @@ func isFree(file string) error {
 }
 
 // writeDraft writes a new inventory file, and prints what its author has to do.
-func writeDraft(s console.Streams, d *draft.Draft, file string) error {
+func writeDraft(ctx context.Context, s console.Streams, d *draft.Draft, file string) error {
 	faults := d.Settle()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	if file == toStandardOutput {
 		if _, err := s.Out.Write(d.Text()); err != nil {
 			return err
@@ -187,6 +201,9 @@ func writeDraft(s console.Streams, d *draft.Draft, file string) error {
 	}
 	if len(d.Left) > 0 {
 		fmt.Fprintf(s.Err, "Not carried over:\n%s\n\n", strings.Join(d.LeftLines(prose.Width), "\n"))
+	}
+	if len(d.Notes) > 0 {
+		fmt.Fprintf(s.Err, "To check:\n%s\n\n", strings.Join(d.NoteLines(prose.Width), "\n"))
 	}
 	if len(faults) > 0 {
 		fmt.Fprintln(s.Err, "Left to correct:")
