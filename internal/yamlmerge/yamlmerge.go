@@ -67,6 +67,7 @@ func (m *merger) add(to, source *yaml.Node, given map[string]bool) error {
 			continue
 		}
 		if from != source {
+			key.Line = source.Line
 			value = &yaml.Node{Kind: yaml.AliasNode, Alias: cmp.Or(value.Alias, value), Line: value.Line}
 		}
 		to.Content, given[key.Value] = append(to.Content, &key, value), true

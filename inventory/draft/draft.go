@@ -198,7 +198,7 @@ func (d *Draft) Settle() inventory.Faults {
 			if strings.HasPrefix(f.Hint, "remove it") { // which is done here
 				f.Problem, f.Hint = "muster sets this itself", ""
 			}
-			d.Leave(fmt.Sprintf("%s: %v", f.Path, d.Get(path...)), strings.Trim(f.Problem+"; "+f.Hint, "; "))
+			d.Leave(f.Path, strings.Trim(f.Problem+"; "+f.Hint, "; ")) // without its value, which can be secret
 			d.remove(path...)
 			removed = true
 		}

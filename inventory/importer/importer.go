@@ -112,6 +112,8 @@ func (r *reading) content(text, path string) error {
 		inv, err = ansible.ParseINI(text)
 	case vagrantStart.MatchString(text):
 		return r.vagrant(text, vagrantStart.FindStringIndex(text)[0])
+	case err != nil && (strings.Contains(text, "hosts:") || strings.Contains(text, "apiVersion:")):
+		return fmt.Errorf("invalid YAML: %s", strings.TrimPrefix(err.Error(), "yaml: "))
 	case err != nil:
 		return fmt.Errorf("%w (as YAML: %s)", errFormat, strings.TrimPrefix(err.Error(), "yaml: "))
 	default:
@@ -270,10 +272,12 @@ func (r *reading) version(from, v string) {
 var notName = regexp.MustCompile(`[^a-z0-9-]+`)
 
 // cluster sets the name of the cluster.
-func (r *reading) cluster(name string) {
-	name = strings.Trim(notName.ReplaceAllString(strings.ToLower(name), "-"), "-")
+func (r *reading) cluster(given string) {
+	name := strings.Trim(notName.ReplaceAllString(strings.ToLower(given), "-"), "-")
 	if r.Get("cluster") == nil && len(content.IsDNS1123Label(name)) == 0 {
-		r.Set(name, "cluster")
+		if r.Set(name, "cluster"); name != given {
+			r.Note(fmt.Sprintf("The cluster %s is named %s.", given, name))
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func (r *reading) k0sctl(doc tree) error {
 		case h.yes("reset"):
 			r.Leave(place, "k0sctl removes a host with reset: true")
 			continue
-		case h["winRM"] != nil:
+		case h["winRM"] != nil, h["os"] == "windows":
 			r.Leave(place, onlyLinux)
 			continue
 		}
@@ -119,8 +119,8 @@ func k0sctlHost(h tree) draft.Host {
 		host.Roles = []inventory.Role{inventory.ControlPlane, inventory.Worker}
 	case slices.Contains([]string{"controller", "server"}, strings.TrimSuffix(role, "+worker")): // muster's are nodes with a taint
 		host.Roles = []inventory.Role{inventory.ControlPlane}
-	default:
-		h["role"] = role
+	case role != "":
+		host.Roles = []inventory.Role{inventory.Role(role)} // which is reported as a fault
 	}
 	for _, kind := range []string{"ssh", "openSSH"} {
 		if s := h.section(kind); len(s) > 0 {

@@ -23,6 +23,9 @@ func (r *reading) kubeadm(doc tree, kind string) {
 	case "InitConfiguration", "JoinConfiguration":
 		r.member(doc, kind)
 	case "KubeletConfiguration":
+		if doc.take("staticPodURLHeader") != nil {
+			r.Leave("staticPodURLHeader", "it may be secret")
+		}
 		for key, value := range doc {
 			r.Set(value, "kubelet", key)
 		}
@@ -116,8 +119,8 @@ func (r *reading) addMembers() {
 		switch {
 		case i >= 0:
 			m.Name = r.Hosts[i].Name
-		case len(r.nodes) > 0 && m.Name == "":
-			r.Leave("the host at "+m.Address[0], "no Node has this address")
+		case len(r.nodes) > 0 && !r.nodes[m.Name]:
+			r.Leave("the host "+firstText(m.Name, strings.Join(m.Address, " ")), "it is in kubeadm's configuration, and no Node has its name or address")
 			continue
 		case m.Name == "":
 			m.Name = numbered(m.Roles[0], n+1)
@@ -142,6 +145,8 @@ func planeRoles(tainted bool) []inventory.Role {
 	return []inventory.Role{inventory.ControlPlane, inventory.Worker}
 }
 
+var ofState = regexp.MustCompile(`^node\.(cloudprovider\.)?kubernetes\.io/|ClusterAutoscaler$`)
+
 // addTaints adds those that follow neither from the roles nor from the state of a node. It reports whether
 // that of control planes is among them.
 func addTaints(h *draft.Host, taints []tree) (ofPlane bool) {
@@ -149,7 +154,7 @@ func addTaints(h *draft.Host, taints []tree) (ofPlane bool) {
 		switch key, value, effect := t.text("key"), t.text("value"), t.text("effect"); {
 		case (key == inventory.ControlPlane.Label() || key == masterLabel) && effect == "NoSchedule":
 			ofPlane = true
-		case !strings.HasPrefix(key, "node.kubernetes.io/") && !strings.HasPrefix(key, "node.cloudprovider.kubernetes.io/"):
+		case !ofState.MatchString(key):
 			h.Taints = append(h.Taints, strings.TrimSuffix(key+"="+value, "=")+":"+effect)
 		}
 	}
@@ -179,6 +184,13 @@ func (r *reading) node(node tree) {
 	if labels["kubernetes.io/os"] == "windows" {
 		r.Leave("Node "+name, onlyLinux)
 		return
+	}
+	if labels["type"] == "virtual-kubelet" {
+		r.Leave("Node "+name, "a virtual kubelet is not a machine")
+		return
+	}
+	if node.yes("spec", "unschedulable") {
+		r.Note(name + " is cordoned, and will take pods in the new cluster.")
 	}
 	var addresses []string
 	for _, a := range node.items("status", "addresses") {

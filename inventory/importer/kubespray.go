@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,8 +26,8 @@ func (r *reading) kubesprayVars(v variables) {
 	r.kubesprayAddons(v)
 	r.kubesprayMirrors(v)
 
-	r.Set(v.use("http_proxy"), "proxy", "http")
-	r.Set(v.use("https_proxy"), "proxy", "https")
+	r.Set(r.withoutLogin("http_proxy", v.use("http_proxy")), "proxy", "http")
+	r.Set(r.withoutLogin("https_proxy", v.use("https_proxy")), "proxy", "https")
 	r.Set(append(v.list("no_proxy"), v.list("additional_no_proxy")...), "proxy", "except")
 	for _, gate := range v.list("kube_feature_gates") {
 		name, value, _ := strings.Cut(gate, "=")
@@ -143,7 +144,7 @@ func (r *reading) kubesprayMirrors(v variables) {
 	for _, registry := range v.evaluated(name).items(name) {
 		var urls []string
 		for _, mirror := range registry.items("mirrors") {
-			urls = append(urls, mirror.text("host"))
+			urls = append(urls, r.withoutLogin(name, mirror.text("host")))
 			if mirror.take("capabilities"); mirror.yes("skip_verify") {
 				r.Leave(name+".mirrors.skip_verify", "write the mirror's CA under registries.servers")
 			}
@@ -152,4 +153,14 @@ func (r *reading) kubesprayMirrors(v variables) {
 		r.Set(urls, "registries", "mirrors", strings.Replace(registry.text("prefix"), "_default", "*", 1))
 		r.left(registry, name)
 	}
+}
+
+var urlLogin = regexp.MustCompile(`^(\w+://)?.*@`)
+
+// withoutLogin keeps the password of a URL out of the new file.
+func (r *reading) withoutLogin(name, url string) string {
+	if urlLogin.MatchString(url) {
+		r.Leave("the login in "+name, "an inventory has no passwords")
+	}
+	return urlLogin.ReplaceAllString(url, "$1")
 }

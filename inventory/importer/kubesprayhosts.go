@@ -63,6 +63,8 @@ func (r *reading) kubespray(inv *ansible.Inventory, path string) error {
 			if bastion = bastionText(s.User, firstText(s.Host, h.Name), s.Port); kubesprayRoles(h) != nil {
 				all = append(all, r.variablesOf(h, dir))
 			}
+		case h.Vars["ansible_connection"] == "winrm":
+			r.Leave(h.Name, onlyLinux)
 		case kubesprayRoles(h) == nil:
 			r.Leave(h.Name, "in none of the groups kube_control_plane, etcd and kube_node")
 		default:

@@ -16,10 +16,10 @@ import (
 var (
 	word     = regexp.MustCompile(`(?i:control[-_]?planes?|load[-_]?balancers?|(ip)?v[46]|k[038]s|ec2|ips)|[A-Z]?[a-z]+|[A-Z]+|\d+`)
 	balancer = regexp.MustCompile(`^([ena]?lb|loadbalancer|haproxy|endpoint|api|vip)s?$`)
-	notNode  = regexp.MustCompile(`^([ena]?lb|loadbalancer|haproxy|vip|router|gateway|gw|nat|dns|nameserver|nfs|vpn|firewall|proxy|bastion|jump(host|box)?|subnet|netmask|ipmi|bmc)s?$`)
+	notNode  = regexp.MustCompile(`^([ena]?lb|loadbalancer|haproxy|vip|router|gateway|gw|nat|dns|nameserver|nfs|vpn|firewall|proxy|bastion|jump(host|box)?|subnet|netmask|ipmi|bmc|windows)s?$`)
 	outside  = regexp.MustCompile(`^(public|external|floating|elastic|[ef]ip)s?$`)
 	inside   = regexp.MustCompile(`^(private|internal)s?$`)
-	filler   = regexp.MustCompile(`^(ip|(ip)?v4|addr(ess|esses)?|k[038]s|kube|kubernetes|cluster|ec2|vm|instance|server|host|machine|list|map|all|info|detail|node)s?$`)
+	filler   = regexp.MustCompile(`^(ip|(ip)?v4|addr(ess|esses)?|k[038]s|kube|kubernetes|cluster|ec2|vm|instance|server|host|machine|list|map|all|info|detail|pool|group|node)s?$`)
 )
 
 // words returns those of a name, in lower case.
@@ -71,6 +71,7 @@ type output struct {
 	name     string
 	role     inventory.Role // empty if the name does not tell
 	anyNode  bool           // the name has only "node", which may include control planes
+	unknown  bool           // the name has a word that tells nothing, as in gpu_workers and db_master
 	stem     string         // the same for outputs about the same machines
 	side     side
 	machines []machine
@@ -79,7 +80,7 @@ type output struct {
 // outputNamed returns what the name of an output tells.
 func outputNamed(name string) output {
 	o, all := output{name: name, side: unstated}, words(name)
-	var sure, unknown, other bool
+	var sure, other bool
 	for _, w := range all {
 		role, certain := roleOf(w)
 		switch {
@@ -98,20 +99,25 @@ func outputNamed(name string) output {
 			}
 		case !filler.MatchString(w):
 			o.stem += "-" + w
-			unknown = unknown || len(w) > 1 && w[0] > '9'
+			if len(w) > 1 && w[0] > '9' {
+				o.unknown, other = true, other || o.role != "" // worker_storage_ips are something of workers
+			}
 		}
 	}
 	if o.role == "" && (slices.Contains(all, "node") || slices.Contains(all, "nodes")) {
 		o.role, o.anyNode = inventory.Worker, true
 	}
-	if other || unknown && !sure {
+	if other || o.unknown && !sure {
 		o.role = ""
 	}
 	return o
 }
 
 // machine is what an output has about a machine.
-type machine struct{ name, private, public, zone string }
+type machine struct {
+	name, private, public, zone, role string
+	rest                              tree // its other attributes
+}
 
 func (m machine) address() string { return firstText(m.private, m.public) }
 
@@ -181,9 +187,10 @@ func machineOf(v any, public bool) (machine, bool) {
 	if !ok {
 		return machine{}, false
 	}
+	t = maps.Clone(t)
 	attribute := func(names ...string) string {
 		for _, name := range names {
-			if s := text(t[name]); s != "" {
+			if s := t.text(name); s != "" {
 				return s
 			}
 		}
@@ -194,6 +201,8 @@ func machineOf(v any, public bool) (machine, bool) {
 		private: attribute("private_ip", "private", "private_address", "private_ip_address", "internal_ip", "ip", "address", "access_ip_v4"),
 		public:  attribute("public_ip", "public", "public_address", "public_ip_address", "external_ip", "ipv4_address"),
 		zone:    attribute("zone", "availability_zone"),
+		role:    attribute("role"),
+		rest:    t,
 	}
 	if tags, ok := asTree(t["tags"]); ok && m.name == "" {
 		m.name = text(tags["Name"])

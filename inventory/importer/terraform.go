@@ -30,6 +30,8 @@ func (r *reading) terraform(values tree) error {
 			r.Leave(name, "write a balancer of the API servers as api.endpoint, or an address that the control planes share as api.vip")
 		case o.machines != nil:
 			r.Leave(name, notByName)
+		case o.role != "" && !strings.Contains(text(values[name]), "\n"):
+			r.Leave(name, "expected addresses, or names with an address or with attributes such as private_ip")
 		default:
 			r.embedded(name, text(values[name]))
 		}
@@ -38,7 +40,7 @@ func (r *reading) terraform(values tree) error {
 	return nil
 }
 
-const notByName = "not imported, as the name does not say that this is a node; add it to hosts if it is one"
+const notByName = "not recognized as a node; add it to hosts if it is one"
 
 // embedded reads an output that may be the file of another installer.
 func (r *reading) embedded(name, text string) {
@@ -55,9 +57,14 @@ func (r *reading) pair(outputs []output) (paired []output) {
 	slices.SortStableFunc(outputs, func(a, b output) int {
 		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.side, b.side), natural(a.stem, b.stem))
 	})
-	byStem := make(map[string]int)
+	byStem, plain := make(map[string]int), make(map[inventory.Role]bool)
 	for _, o := range outputs {
-		if i, known := byStem[o.stem]; !known {
+		plain[o.role] = plain[o.role] || !o.unknown
+	}
+	for _, o := range outputs {
+		if o.unknown && o.role != inventory.Worker && plain[o.role] { // db_master_ip beside master_ip
+			r.Leave(o.name, notByName)
+		} else if i, known := byStem[o.stem]; !known {
 			byStem[o.stem], paired = len(paired), append(paired, o)
 		} else if !paired[i].join(o) {
 			r.Leave(o.name, "taken for further addresses of "+paired[i].name+"; add them to hosts if they are other machines")
@@ -107,6 +114,8 @@ func (r *reading) machines(outputs []output) {
 func (o output) roleOf(m machine) inventory.Role {
 	own := outputNamed(m.name).role
 	switch {
+	case m.role != "":
+		return outputNamed(m.role).role
 	case o.anyNode && own != "":
 		return own
 	case o.role != bastionRole && slices.ContainsFunc(words(m.name), notNode.MatchString):
@@ -117,6 +126,12 @@ func (o output) roleOf(m machine) inventory.Role {
 
 func (r *reading) machine(name string, m machine, role inventory.Role, o output) {
 	r.Note("The hosts and their roles are guessed from the names of the outputs. muster overwrites each machine that stays in the file.")
+	if o.unknown {
+		r.Note("Is " + o.name + " about nodes of this cluster? Its name has a word that muster does not know.")
+	}
+	for _, attribute := range slices.Sorted(maps.Keys(m.rest)) {
+		r.Leave(o.name+".*."+attribute, "")
+	}
 	h := r.host(name)
 	r.from(h, "output "+o.name)
 	h.SSH.Host, h.Zone = firstText(h.SSH.Host, m.public), firstText(m.zone, h.Zone)

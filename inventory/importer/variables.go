@@ -35,7 +35,7 @@ func (v variables) evaluated(name string) tree {
 	value, used, ok := ansible.Evaluate(v.host.Vars, name)
 	if !ok {
 		value, used = nil, nil
-		v.leave(name, "muster cannot evaluate the expression; write its value into this file")
+		v.leave(name, "muster cannot evaluate the expression, so the file may have a default in its place: write the value")
 	}
 	for _, other := range used {
 		v.referred[other] = true
@@ -52,6 +52,9 @@ func (v variables) mapping(name string) tree  { return v.evaluated(name).section
 
 // clusterVariables takes the settings of the cluster from its first control plane, and names what is left of all hosts.
 func (r *reading) clusterVariables(hosts []variables) {
+	if len(hosts) == 0 {
+		return
+	}
 	first := hosts[max(0, slices.IndexFunc(hosts, func(v variables) bool { return v.host.In(planeGroups[0]) }))]
 	before := maps.Clone(first.rest)
 	r.kubesprayVars(first)

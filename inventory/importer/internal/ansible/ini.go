@@ -66,6 +66,8 @@ func (inv *Inventory) member(group string, child bool, line string, number int) 
 		return err
 	case len(words) == 0 || words[0] == "" || child && len(words) > 1:
 		return errors.New("expected one name")
+	case strings.Contains(words[0], "="):
+		return fmt.Errorf("a variable without a host: move it below [%s:vars]", group)
 	case child:
 		inv.group(words[0]).parents[group] = true
 		return nil
