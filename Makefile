@@ -21,7 +21,7 @@ up down: export KUBECONFIG = $(LABDIR)/kubeconfig
 
 .PHONY: help
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
 
 .PHONY: up
 up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer

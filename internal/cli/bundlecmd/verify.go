@@ -23,7 +23,7 @@ func NewVerifyCommand() *cobra.Command {
 		Short:   "Check the files of a downloaded release",
 		Example: "muster verify downloads/",
 		Long: "Checks the signature of SHA256SUMS in a directory, and the checksums of the other files there. The public\n" +
-			"key is part of muster: a release that was checked once checks the next one. README.md has the same check\n" +
+			"key is part of muster: a release that was checked once checks the next one. docs/releases.md has the same check\n" +
 			"without muster.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: console.RunE(o.run),
