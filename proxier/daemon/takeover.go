@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/muster-project/muster/proxier"
@@ -91,7 +92,27 @@ func clearKubeProxy(ctx context.Context, o options, log *slog.Logger) (err error
 		return nil
 	}
 	log.Info("clearing what kube-proxy left", "mode", r.Mode(), "found", r.String())
-	return host.Clear(ctx, r, false)
+	return clearShared(ctx, host, r)
+}
+
+type clearer interface {
+	Find(ctx context.Context) (takeover.Remains, error)
+	Clear(ctx context.Context, r takeover.Remains, now bool) error
+}
+
+// clearShared clears what a running muster-proxier may be clearing too. A transaction fails as a whole
+// if one of its objects is gone, so what is left is then read again.
+func clearShared(ctx context.Context, host clearer, r takeover.Remains) error {
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		err := host.Clear(ctx, r, false)
+		if !errors.Is(err, os.ErrNotExist) || attempt == attempts {
+			return err
+		}
+		if r, err = host.Find(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // standIn returns an error if Services of this host still depend on what
