@@ -18,10 +18,11 @@ import (
 	"github.com/muster-project/muster/lab"
 )
 
-// The machines of a lab, both up from the start.
+// The machines of a lab, all up from the start.
 const (
 	controlPlane = "cp-1"
 	worker       = "w-1"
+	secondWorker = "w-2"
 	memoryMiB    = 2048
 )
 
@@ -58,6 +59,9 @@ func prepare(ctx context.Context, o options, progress io.Writer) (_ *bench, clea
 		return nil, nil, err
 	}
 	if _, err := program.Output(exec.CommandContext(ctx, b.muster, "bundle", "build", "--group", "core,test,peer")); err != nil {
+		return nil, nil, err
+	}
+	if _, err := program.Output(exec.CommandContext(ctx, b.muster, "bundle", "extract", "kubectl", "--to", dir)); err != nil {
 		return nil, nil, err
 	}
 	listed, err := program.Output(exec.CommandContext(ctx, b.muster, "bundle", "list", "-o", "json"))
@@ -113,7 +117,7 @@ func withLab[T any](ctx context.Context, b *bench, runs *[]T, one func(context.C
 	up, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	l, err := lab.Up(up, lab.Spec{
-		Name: b.lab, Machines: lab.Standard(1, 1, 0, memoryMiB), Forwarder: []string{b.muster, "lab", "forward"},
+		Name: b.lab, Machines: lab.Standard(1, 2, 0, memoryMiB), Forwarder: []string{b.muster, "lab", "forward"},
 	}, nil)
 	if err != nil {
 		return err
@@ -132,7 +136,7 @@ func withLab[T any](ctx context.Context, b *bench, runs *[]T, one func(context.C
 // settle waits until the machines have finished booting: sshd is up before
 // that, and the rest would count as part of an install.
 func settle(ctx context.Context, l *lab.Lab) error {
-	for _, machine := range []string{controlPlane, worker} {
+	for _, machine := range []string{controlPlane, worker, secondWorker} {
 		// It exits with 1 where some unit failed, which is no matter here.
 		if _, err := l.Run(ctx, machine, "systemctl is-system-running --wait >/dev/null || true"); err != nil {
 			return err

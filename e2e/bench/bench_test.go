@@ -17,6 +17,9 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 
 func someRuns() results {
 	var r results
+	idle := func(n float64) atRest {
+		return atRest{map[string]usage{worker: {100 * n, n}, controlPlane: {500 * n, 9 * n}}, map[string]usage{worker: {150 * n, 3 * n}, controlPlane: {510 * n, 10 * n}}}
+	}
 	for i, wall := range []float64{21, 19.5, 20} {
 		report := runReport{
 			Schema: runSchema, Seconds: wall - 0.5, BytesSent: 128_800_000,
@@ -24,11 +27,13 @@ func someRuns() results {
 		}
 		r.muster = append(r.muster, musterRun{
 			init: cost{seconds(wall), seconds(wall - 1)}, initReport: report,
-			join: cost{seconds(10 + float64(i)), seconds(8)}, joinReport: runReport{Schema: runSchema, BytesSent: 90_000_000},
+			join: cost{seconds(10 + float64(i)), seconds(8)}, joinReport: runReport{Schema: runSchema, BytesSent: 90_000_000, Phases: []span{{Phase: "cni", To: 9}}},
+			idle: idle(1), daily: daily{seconds(0.5), seconds(1), seconds(2)},
 		})
 		r.peer = append(r.peer, peerRun{
 			prepared: preparation{copyPrograms: seconds(9), copyImages: seconds(14), importImages: seconds(15)},
 			init:     cost{seconds(2 * wall), seconds(30)}, join: cost{seconds(8), seconds(6)},
+			network: cost{wall: seconds(12)}, idle: idle(2),
 		})
 	}
 	return r
@@ -54,7 +59,7 @@ func TestMedianIsARun(t *testing.T) {
 		{[]time.Duration{9, 1, 4}, 4},
 		{[]time.Duration{9, 1, 4, 5}, 4},
 	} {
-		if got := median(c.values, same); got != c.want {
+		if got := medianRun(c.values, same); got != c.want {
 			t.Errorf("median of %v is %d, want %d", c.values, got, c.want)
 		}
 	}

@@ -5,12 +5,18 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -22,12 +28,15 @@ func (b *bench) musterRun(ctx context.Context, l *lab.Lab) (musterRun, error) {
 	if err != nil {
 		return r, err
 	}
-	alone, err := without(whole, worker)
+	two, err := without(whole, secondWorker)
 	if err != nil {
 		return r, err
 	}
-	kubeconfig := filepath.Join(b.dir, "kubeconfig")
-	if err := os.RemoveAll(kubeconfig); err != nil {
+	alone, err := without(two, worker)
+	if err != nil {
+		return r, err
+	}
+	if err := os.RemoveAll(filepath.Join(b.dir, "kubeconfig")); err != nil {
 		return r, err
 	}
 	do := func(file []byte, machine string, report *runReport, args ...string) (cost, error) {
@@ -35,9 +44,7 @@ func (b *bench) musterRun(ctx context.Context, l *lab.Lab) (musterRun, error) {
 			return cost{}, err
 		}
 		return b.timed(ctx, l, machine, "muster "+args[0], func(ctx context.Context) error {
-			cmd := exec.CommandContext(ctx, b.muster, append(args, "-o", "json")...)
-			cmd.Env = append(os.Environ(), "MUSTER_INVENTORY="+inventory, "KUBECONFIG="+kubeconfig, "MUSTER_BUNDLE="+b.bundle.Dir())
-			out, err := program.Output(cmd)
+			out, err := b.command(ctx, b.muster, append(args, "-o", "json")...)
 			if err == nil {
 				*report, err = parseReport(out)
 			}
@@ -47,8 +54,59 @@ func (b *bench) musterRun(ctx context.Context, l *lab.Lab) (musterRun, error) {
 	if r.init, err = do(alone, controlPlane, &r.initReport, "init"); err != nil {
 		return r, err
 	}
-	r.join, err = do(whole, worker, &r.joinReport, "join", worker)
+	if r.join, err = do(two, worker, &r.joinReport, "join", worker); err != nil {
+		return r, err
+	}
+	kubectl := func(args string) error {
+		_, err := b.command(ctx, filepath.Join(b.dir, "kubectl"), strings.Fields(args)...)
+		return err
+	}
+	if r.idle, err = b.idle(ctx, l, "pause", kubectl); err != nil {
+		return r, err
+	}
+	if err := kubectl("delete deployment idle --cascade=foreground"); err != nil {
+		return r, err
+	}
+	if _, err := do(whole, secondWorker, new(runReport), "apply"); err != nil {
+		return r, err
+	}
+	r.daily, err = b.daily(ctx, l)
 	return r, err
+}
+
+// command runs a program with the inventory, the kubeconfig and the bundle of the run.
+func (b *bench) command(ctx context.Context, name string, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env = append(os.Environ(),
+		"MUSTER_INVENTORY="+filepath.Join(b.dir, "inventory.yaml"), "KUBECONFIG="+filepath.Join(b.dir, "kubeconfig"), "MUSTER_BUNDLE="+b.bundle.Dir())
+	return program.Output(cmd)
+}
+
+// daily measures commands that find nothing to do, beside a login to each host.
+func (b *bench) daily(ctx context.Context, l *lab.Lab) (d daily, err error) {
+	var logins [][]string
+	for _, machine := range []string{controlPlane, worker, secondWorker} {
+		ssh, err := l.SSH(machine)
+		if err != nil {
+			return d, err
+		}
+		logins = append(logins, append(ssh, "true"))
+	}
+	together := func(commands ...[]string) time.Duration {
+		begun := time.Now()
+		var all errgroup.Group
+		for _, argv := range commands {
+			all.Go(func() error {
+				_, err := b.command(ctx, argv[0], argv[1:]...)
+				return err
+			})
+		}
+		err = errors.Join(err, all.Wait())
+		return time.Since(begun)
+	}
+	poll.Sleep(ctx, idleAfter)
+	d = daily{ssh: together(logins...), apply: together([]string{b.muster, "apply"}), status: together([]string{b.muster, "status"})}
+	return d, err
 }
 
 // without cuts the worker out of an inventory as the lab writes it: hosts are

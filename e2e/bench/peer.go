@@ -13,8 +13,7 @@ import (
 	"github.com/muster-project/muster/lab"
 )
 
-// peerRun prepares both machines, then has kubeadm do the same as musterRun:
-// as far as it goes, which is not to a pod network and answering DNS.
+// peerRun prepares both machines, then has kubeadm do the same as musterRun.
 func (b *bench) peerRun(ctx context.Context, l *lab.Lab) (peerRun, error) {
 	var r peerRun
 	var err error
@@ -26,23 +25,56 @@ func (b *bench) peerRun(ctx context.Context, l *lab.Lab) (peerRun, error) {
 		return r, err
 	}
 	checks := " --ignore-preflight-errors=" + strings.Join(kubeadm.Ignored(), ",")
-	on := func(machine, what, command string) (cost, error) {
-		return b.timed(ctx, l, machine, what, func(ctx context.Context) error {
-			_, err := l.Run(ctx, machine, command)
-			return err
-		})
-	}
-	r.init, err = on(controlPlane, "kubeadm init", "kubeadm init --pod-network-cidr=10.244.0.0/16"+
-		" --kubernetes-version=v"+b.bundle.Kubernetes()+checks)
+	r.init, err = b.timed(ctx, l, controlPlane, "kubeadm init", func(ctx context.Context) error {
+		_, err := l.Run(ctx, controlPlane, "kubeadm init --pod-network-cidr=10.244.0.0/16 --kubernetes-version=v"+b.bundle.Kubernetes()+checks)
+		return err
+	})
 	if err != nil {
+		return r, err
+	}
+	if r.network, err = b.timed(ctx, l, controlPlane, "flannel and DNS", func(ctx context.Context) error { return b.peerNetwork(ctx, l) }); err != nil {
 		return r, err
 	}
 	join, err := l.Run(ctx, controlPlane, "KUBECONFIG=/etc/kubernetes/admin.conf kubeadm token create --print-join-command")
 	if err != nil {
 		return r, err
 	}
-	r.join, err = on(worker, "kubeadm join", strings.TrimSpace(join)+checks)
+	r.join, err = b.timed(ctx, l, worker, "kubeadm join, until Ready", func(ctx context.Context) error { return peerJoin(ctx, l, strings.TrimSpace(join)+checks) })
+	if err != nil {
+		return r, err
+	}
+	r.idle, err = b.idle(ctx, l, "peer-pause", func(args string) error {
+		_, err := l.Run(ctx, controlPlane, kubeadm.Kubectl+args)
+		return err
+	})
 	return r, err
+}
+
+// resolves waits until the cluster's DNS answers the host.
+const resolves = `printf 'nameserver 10.96.0.10\noptions timeout:1 attempts:1\n' >/run/resolv.conf
+unshare -m sh -ec 'mount --bind /run/resolv.conf /etc/resolv.conf; until getent hosts kubernetes.default.svc.cluster.local; do sleep 0.5; done'`
+
+func (b *bench) peerNetwork(ctx context.Context, l *lab.Lab) error {
+	m := kubeadm.Machine{Lab: l, Name: controlPlane, Bundle: b.bundle}
+	if err := m.ApplyFlannel(ctx); err != nil {
+		return err
+	}
+	if err := m.ConfigureFlannel(ctx, "10.244.0.0/24"); err != nil {
+		return err
+	}
+	_, err := l.Run(ctx, controlPlane, resolves)
+	return err
+}
+
+func peerJoin(ctx context.Context, l *lab.Lab, command string) error {
+	if _, err := l.Run(ctx, worker, command); err != nil {
+		return err
+	}
+	if err := (kubeadm.Machine{Lab: l, Name: worker}).ConfigureFlannel(ctx, "10.244.1.0/24"); err != nil {
+		return err
+	}
+	_, err := l.Run(ctx, controlPlane, kubeadm.Kubectl+"wait --for=condition=Ready --timeout=10m node/"+worker)
+	return err
 }
 
 // preparePeer does what comes before kubeadm's clock starts.
@@ -54,6 +86,13 @@ func (b *bench) preparePeer(ctx context.Context, l *lab.Lab, machine string, wan
 	m := kubeadm.Machine{Lab: l, Name: machine, Bundle: b.bundle}
 	if err := m.CopyPrograms(ctx); err != nil {
 		return p, fmt.Errorf("copy programs to %s: %w", machine, err)
+	}
+	flannel, err := b.bundle.Lookup("flannel")
+	if err == nil {
+		err = m.CopyFile(ctx, flannel, "/usr/local/bin/flanneld")
+	}
+	if err != nil {
+		return p, fmt.Errorf("copy flannel to %s: %w", machine, err)
 	}
 	p.copyPrograms = time.Since(begin)
 	if err := m.Start(ctx); err != nil {

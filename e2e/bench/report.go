@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"embed"
 	"fmt"
+	"slices"
 	"strings"
 	"text/template"
 	"time"
@@ -62,41 +63,61 @@ func summary(where document.Place, r results) section {
 }
 
 func rows(r results) []row {
-	type (
-		ours  = func(musterRun) time.Duration
-		peers = func(peerRun) time.Duration
+	dns := values(r.muster, func(m musterRun) float64 { return m.initReport.end("coredns") })
+	peerInit := times(r.peer, func(p peerRun) time.Duration { return p.init.wall })
+	peerBare := times(r.peer, func(p peerRun) time.Duration { return p.prepared.all() + p.init.wall + p.network.wall })
+	peerJoin := times(r.peer, func(p peerRun) time.Duration { return p.join.wall })
+	ssh := times(r.muster, func(m musterRun) time.Duration { return m.daily.ssh })
+	return slices.Concat([]row{
+		compare("control plane, from a bare machine until DNS answers, s", dns, peerBare),
+		compare("the same, beside `kubeadm init` alone", dns, peerInit),
+		compare("all of `muster init`, with its test pod and first backup", times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
+		compare("join until Ready, s", values(r.muster, func(m musterRun) float64 { return m.joinReport.end("cni") }), peerJoin),
+		compare("all of `muster join`, with its test pods", times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
+		compare("`apply` with nothing to do, beside `ssh HOST true` to 3 hosts, s", times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh),
+		compare("`status`, beside the same", times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh),
+	},
+		r.idleRows("idle worker", func(a atRest) usage { return a.empty[worker] }),
+		r.idleRows(fmt.Sprintf("with %d pods", idlePods), func(a atRest) usage { return a.withPods[worker] }),
+		r.idleRows("idle control plane", func(a atRest) usage { return a.empty[controlPlane] }),
+		r.idleRows("with these pods on the worker", func(a atRest) usage { return a.withPods[controlPlane] }),
 	)
-	compare := func(what string, m ours, p peers) row {
-		return row{what, list(r.muster, m), list(r.peer, p), ratio(median(r.peer, p), median(r.muster, m))}
+}
+
+func (r results) idleRows(what string, of func(atRest) usage) []row {
+	one := func(unit string, part func(usage) float64) row {
+		return compare(what+", "+unit, values(r.muster, func(m musterRun) float64 { return part(of(m.idle)) }), values(r.peer, func(p peerRun) float64 { return part(of(p.idle)) }))
 	}
-	alone := func(what string, p peers) row { return row{what, "in the line above", list(r.peer, p), ""} }
-	return []row{
-		compare("control plane", func(m musterRun) time.Duration { return m.init.wall }, func(p peerRun) time.Duration { return p.init.wall }),
-		compare("the same in CPU time of the machine", func(m musterRun) time.Duration { return m.init.cpu }, func(p peerRun) time.Duration { return p.init.cpu }),
-		alone("before that: copy programs", func(p peerRun) time.Duration { return p.prepared.copyPrograms }),
-		alone("before that: copy images", func(p peerRun) time.Duration { return p.prepared.copyImages }),
-		alone("before that: import images", func(p peerRun) time.Duration { return p.prepared.importImages }),
-		compare("control plane from a bare machine", func(m musterRun) time.Duration { return m.init.wall },
-			func(p peerRun) time.Duration { return p.prepared.all() + p.init.wall }),
-		compare("join of a worker", func(m musterRun) time.Duration { return m.join.wall }, func(p peerRun) time.Duration { return p.join.wall }),
-		compare("the same in CPU time of the machine", func(m musterRun) time.Duration { return m.join.cpu }, func(p peerRun) time.Duration { return p.join.cpu }),
+	return []row{one("MB", func(u usage) float64 { return u.megabytes }), one("% of a core", func(u usage) float64 { return u.percent })}
+}
+
+func values[T musterRun | peerRun](runs []T, of func(T) float64) []float64 {
+	all := make([]float64, len(runs))
+	for i, r := range runs {
+		all[i] = of(r)
 	}
+	return all
+}
+
+// times returns seconds.
+func times[T musterRun | peerRun](runs []T, of func(T) time.Duration) []float64 {
+	return values(runs, func(r T) float64 { return of(r).Seconds() })
+}
+
+func compare(what string, muster, peer []float64) row {
+	return row{what, list(muster), list(peer), fmt.Sprintf("%.2f", document.Median(muster)/document.Median(peer))}
 }
 
 // list is the median, and all values in the order they were measured.
-func list[T any](runs []T, of func(T) time.Duration) string {
+func list(values []float64) string {
 	var all []string
-	for _, r := range runs {
-		all = append(all, text(of(r)))
+	for _, v := range values {
+		all = append(all, fmt.Sprintf("%.1f", v))
 	}
-	return fmt.Sprintf("**%s** (%s)", text(median(runs, of)), strings.Join(all, ", "))
+	return fmt.Sprintf("**%.1f** (%s)", document.Median(values), strings.Join(all, ", "))
 }
 
 func text(d time.Duration) string { return fmt.Sprintf("%.1f", d.Seconds()) }
-
-func ratio(peer, muster time.Duration) string {
-	return fmt.Sprintf("%.1f", peer.Seconds()/muster.Seconds())
-}
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f", float64(n)/1e6) }
 

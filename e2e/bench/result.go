@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
@@ -27,12 +28,19 @@ type cost struct {
 type musterRun struct {
 	init, join             cost
 	initReport, joinReport runReport
+	idle                   atRest
+	daily                  daily
 }
+
+// daily are the times of commands for three hosts.
+type daily struct{ ssh, apply, status time.Duration }
 
 // peerRun is the same by kubeadm.
 type peerRun struct {
 	prepared   preparation // of the control-plane machine, before kubeadm's clock
 	init, join cost
+	network    cost // after init, until DNS answers
+	idle       atRest
 }
 
 type preparation struct{ copyPrograms, copyImages, importImages time.Duration }
@@ -57,6 +65,16 @@ type span struct {
 	To    float64 `json:"to"`
 }
 
+// end returns when a phase has ended.
+func (r runReport) end(phase string) float64 {
+	for _, p := range r.Phases {
+		if p.Phase == phase {
+			return p.To
+		}
+	}
+	return math.NaN()
+}
+
 const runSchema = "muster/run/v1"
 
 func parseReport(data []byte) (runReport, error) {
@@ -70,13 +88,7 @@ func parseReport(data []byte) (runReport, error) {
 	return r, nil
 }
 
-// median is the middle value; of an even number, the lower one of the middle
-// two, so that it is always a run that was made.
-func median[T any](runs []T, of func(T) time.Duration) time.Duration {
-	return of(medianRun(runs, of))
-}
-
-// medianRun is the run with the median value; there is at least one run.
+// medianRun is the run with the median value, or the lower of the middle two; there is at least one run.
 func medianRun[T any](runs []T, of func(T) time.Duration) T {
 	sorted := slices.SortedFunc(slices.Values(runs), func(a, b T) int { return int(of(a) - of(b)) })
 	return sorted[(len(sorted)-1)/2]

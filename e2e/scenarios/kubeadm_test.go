@@ -51,12 +51,6 @@ resources:
   providers: [{aescbc: {keys: [{name: key1, secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}]}}, {identity: {}}]
 `
 
-// flannelCNI is what flannel's CNI plugin passes on for the subnet of a node.
-const flannelCNI = `{"name": "cbr0", "cniVersion": "0.3.1", "plugins": [
-{"type": "bridge", "mtu": 1450, "hairpinMode": true, "isDefaultGateway": true,
- "ipam": {"type": "host-local", "ranges": [[{"subnet": "%s"}]], "routes": [{"dst": "10.244.0.0/16"}]}},
-{"type": "portmap", "capabilities": {"portMappings": true}}]}`
-
 // peerBundle builds the bundle with kubeadm and its images.
 func (u *user) peerBundle(t *testing.T) *bundle.Bundle {
 	t.Helper()
@@ -138,11 +132,11 @@ func (k kubeadmCluster) install(t *testing.T, u *user, b *bundle.Bundle) {
 		u.kubectl(t, "taint", "node", name, "node-role.kubernetes.io/control-plane-")
 	}
 	t.Log("the other machines have joined")
-	u.applyWith(t, b, "kubeadm-flannel.yaml", "peer-kube-proxy", k.client)
+	eventually(t, time.Minute, "apply flannel", func() error { return kubeadm.Machine{Lab: u.lab, Name: "cp-1", Bundle: b}.ApplyFlannel(t.Context()) })
 	for _, name := range k.machines {
 		u.kubectl(t, "wait", "--for=jsonpath={.spec.podCIDR}", "node/"+name, "--timeout=5m")
 		subnet := u.kubectl(t, "get", "node", name, "-o", "jsonpath={.spec.podCIDR}")
-		u.on(t, name, writeFile("/etc/cni/net.d/10-flannel.conflist", fmt.Sprintf(flannelCNI, subnet)))
+		must(t, kubeadm.Machine{Lab: u.lab, Name: name}.ConfigureFlannel(t.Context(), subnet))
 	}
 	u.kubectl(t, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=5m")
 	u.applyWith(t, b, "kubeadm-workloads.yaml", "agnhost", k.client)
