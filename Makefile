@@ -164,7 +164,7 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 	$(GO) test -tags vm,peers -count 1 -timeout 1h -v -run Takeover ./e2e/kernel
 
 .PHONY: bench
-bench: PACKAGES_FOR = trace ansible
+bench: PACKAGES_FOR = ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md

@@ -33,8 +33,6 @@ func group(name string) ([]string, bool) {
 		return []string{"chromium", "fonts-dejavu-core"}, true
 	case "ansible": // make bench, which compares with it
 		return []string{"ansible-core"}, true
-	case "trace": // make bench, which counts system calls
-		return []string{"strace"}, true
 	case "containers": // make shim-conformance, whose images are busybox and whose tests look into processes
 		return []string{"busybox-static", "criu", "iptables", "lsof", "procps", "strace", "xfsprogs"}, true
 	}
@@ -46,7 +44,7 @@ func main() {
 	for _, name := range os.Args[1:] {
 		more, ok := group(name)
 		if !ok {
-			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, trace, unit or vagrant\n", name)
+			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, unit or vagrant\n", name)
 			os.Exit(1)
 		}
 		all = append(all, more...)

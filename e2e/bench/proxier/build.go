@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,43 +41,6 @@ func build(ctx context.Context, dir string) error {
 		command.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 		if _, err := program.Output(command); err != nil {
 			return err
-		}
-	}
-	return takeStrace(ctx, filepath.Join(send, "strace"))
-}
-
-// takeStrace copies this computer's strace with its libraries: the machine
-// has none. Without it system calls are not counted.
-func takeStrace(ctx context.Context, dir string) error {
-	strace, err := exec.LookPath("strace")
-	if err != nil {
-		return nil //nolint:nilerr // the report says that it was not there
-	}
-	libraries, err := program.Output(exec.CommandContext(ctx, "ldd", strace))
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	files := map[string]string{"strace": strace}
-	for path := range strings.FieldsSeq(string(libraries)) {
-		if !strings.HasPrefix(path, "/") {
-			continue
-		}
-		name := filepath.Base(path)
-		if strings.HasPrefix(name, "ld-linux") {
-			name = "loader"
-		}
-		files[name] = path
-	}
-	for name, path := range files {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return fmt.Errorf("copy strace: %w", err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o755); err != nil {
-			return fmt.Errorf("copy strace: %w", err)
 		}
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,8 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/procfs"
 )
 
@@ -26,12 +23,9 @@ import (
 type contender string
 
 const (
-	muster   contender = "muster"
-	kubeIPVS contender = "ipvs"
-	kubeNFT  contender = "nftables"
+	muster  contender = "muster"
+	kubeNFT contender = "nftables"
 )
-
-func contenders() []contender { return []contender{muster, kubeIPVS, kubeNFT} }
 
 // Ports of the contenders, which are the same for all.
 const (
@@ -159,15 +153,14 @@ func (p *process) cpu() (time.Duration, error) {
 	return 0, fmt.Errorf("%s has no usage", p.cgroup)
 }
 
-// memory is the most that was resident of the contender's own process, and
-// now is, in bytes.
-func (p *process) memory() (peak, now uint64, err error) {
+// memory is the most that was resident of the contender's own process, in bytes.
+func (p *process) memory() (uint64, error) {
 	proc, err := procfs.NewProc(p.command.Process.Pid)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
 	s, err := proc.NewStatus()
-	return s.VmHWM, s.VmRSS, err
+	return s.VmHWM, err
 }
 
 // tree is the most memory that the contender and all that it started had at
@@ -179,43 +172,6 @@ func (p *process) tree() uint64 {
 	}
 	n, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64) // 0 is unknown here
 	return n
-}
-
-// syncs counts a contender's passes over the kernel so far, and their time.
-type syncs struct {
-	Count uint64
-	Took  time.Duration
-}
-
-func (s syncs) since(before syncs) syncs { return syncs{s.Count - before.Count, s.Took - before.Took} }
-
-// passes asks the contender's metrics.
-func passes(ctx context.Context) (syncs, error) {
-	const name = "kubeproxy_sync_proxy_rules_duration_seconds"
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+metricsAddr+"/metrics", nil)
-	if err != nil {
-		return syncs{}, err
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return syncs{}, fmt.Errorf("ask for metrics: %w", err)
-	}
-	defer answer.Body.Close() //nolint:errcheck // read only
-	parser := expfmt.NewTextParser(model.LegacyValidation)
-	families, err := parser.TextToMetricFamilies(answer.Body)
-	if err != nil {
-		return syncs{}, fmt.Errorf("read metrics: %w", err)
-	}
-	family, ok := families[name]
-	if !ok {
-		return syncs{}, fmt.Errorf("the contender has no metric %s", name)
-	}
-	var sum syncs
-	for _, m := range family.Metric {
-		sum.Count += m.GetHistogram().GetSampleCount()
-		sum.Took += time.Duration(m.GetHistogram().GetSampleSum() * float64(time.Second))
-	}
-	return sum, nil
 }
 
 // tail keeps the end of what is written to it.

@@ -45,10 +45,7 @@ func openEye(who contender) (eye, error) {
 	if err != nil {
 		return nil, errors.Join(err, base.close())
 	}
-	if who == muster {
-		return &ipvsEye{ipvs: v, filterEye: base, rules: base.musterFilter}, nil
-	}
-	return &ipvsEye{ipvs: v, filterEye: base, rules: base.kubeFilter}, nil
+	return &ipvsEye{ipvs: v, filterEye: base}, nil
 }
 
 // filterEye is the packet filter's part, which every contender has.
@@ -73,23 +70,10 @@ func (e filterEye) musterFilter(c cluster) (bool, error) {
 	return len(list) >= c.frontends(), err
 }
 
-// kubeFilter looks for kube-proxy's IP set of all ClusterIPs and the rules
-// that use it, which come last.
-func (e filterEye) kubeFilter(c cluster) (bool, error) {
-	size, err := setSize(e.netlink, "KUBE-CLUSTER-IP")
-	if err != nil || size < c.services {
-		return false, err
-	}
-	rules, err := e.filter.rules(nftables.TableFamilyIPv4, "nat", "KUBE-SERVICES")
-	return len(rules) > 0, err
-}
-
-// ipvsEye looks at virtual servers and, where a contender's packet filter
-// belongs to it, at that.
+// ipvsEye looks at muster's virtual servers and packet filter.
 type ipvsEye struct {
 	*ipvs
 	filterEye
-	rules func(cluster) (bool, error)
 }
 
 func (e *ipvsEye) close() error { return errors.Join(e.ipvs.close(), e.filterEye.close()) }
@@ -99,13 +83,7 @@ func (e *ipvsEye) complete(c cluster) (bool, error) {
 	if err != nil || count < c.frontends() {
 		return false, err
 	}
-	if ok, err := e.rules(c); !ok || err != nil {
-		return false, err
-	}
-	// The list of all steps over a few while another network namespace is
-	// being taken apart, so that it may have less than were counted.
-	servers, destinations, err := e.all()
-	return servers > c.frontends()*9/10 && destinations == servers*perService, err
+	return e.musterFilter(c) // which muster fills last
 }
 
 func (e *ipvsEye) serves(service int, endpoint netip.Addr) (bool, error) {
@@ -191,15 +169,4 @@ func await(ctx context.Context, since time.Time, ok func() (bool, error)) (time.
 		pause := max(shortPause, min(longPause, time.Since(since)/100), 4*time.Since(begin))
 		timer.Reset(pause)
 	}
-}
-
-// provoke deletes an element of muster's and puts it back in one transaction:
-// packets do not notice, but muster compares the whole kernel.
-func (e *ipvsEye) provoke() error {
-	set := &nftables.Set{Table: &nftables.Table{Name: "muster", Family: nftables.TableFamilyINet}, Name: "frontends-v4"}
-	one := []nftables.SetElement{{Key: []byte(serviceKey(netip.AddrPortFrom(vip(0), servicePort)))}}
-	if err := errors.Join(e.SetDeleteElements(set, one), e.SetAddElements(set, one)); err != nil {
-		return err
-	}
-	return e.Flush()
 }

@@ -3,12 +3,9 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
-	"strings"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -35,7 +32,7 @@ const (
 )
 
 // ipvs looks at the IPVS of this network namespace. Its questions cost the
-// same however many virtual servers there are, but for all.
+// same however many virtual servers there are.
 type ipvs struct {
 	netlink *netlink.Conn
 	family  uint16
@@ -170,24 +167,4 @@ func decodeDest(data []byte) (addr netip.AddrPort, weight uint32, err error) {
 		})
 	}
 	return addr, weight, d.Err()
-}
-
-// all counts virtual and real servers by reading every one.
-func (v *ipvs) all() (servers, destinations int, err error) {
-	file, err := os.Open("/proc/thread-self/net/ip_vs")
-	if err != nil {
-		return 0, 0, err
-	}
-	defer file.Close() //nolint:errcheck // read only
-	lines := bufio.NewScanner(file)
-	for n := 1; lines.Scan(); n++ {
-		switch {
-		case n <= 3: // headings
-		case strings.HasPrefix(lines.Text(), "  ->"):
-			destinations++
-		default:
-			servers++
-		}
-	}
-	return servers, destinations, lines.Err()
 }

@@ -11,26 +11,23 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// load is an order to send requests.
+// load is an order to send requests, each by a new connection.
 type load struct {
-	Target    netip.AddrPort
-	KeepAlive bool // else a connection for every request
-	Clients   int
-	For       time.Duration
+	Target  netip.AddrPort
+	Clients int
+	For     time.Duration
 }
 
 // loadResult is what a load found.
 type loadResult struct {
 	Requests int
 	Took     time.Duration
-	P50, P99 time.Duration // of one request, with its connection if it has one of its own
-	Faults   int           // requests without an answer
-	Fault    string        // why there is no result
+	Fault    string // why there is no result
 }
 
 func (r loadResult) rate() float64 { return float64(r.Requests) / r.Took.Seconds() }
@@ -101,63 +98,28 @@ func takeOrders(ctx context.Context, in io.Reader, out io.Writer) error {
 func (l load) run(ctx context.Context) loadResult {
 	ctx, cancel := context.WithTimeout(ctx, l.For)
 	defer cancel()
-	all := make([][]time.Duration, l.Clients)
-	faults := make([]int, l.Clients)
+	var answered atomic.Int64
 	begin := time.Now()
 	var work sync.WaitGroup
-	for i := range l.Clients {
-		work.Go(func() { all[i], faults[i] = l.client(ctx) })
+	for range l.Clients {
+		work.Go(func() {
+			for ctx.Err() == nil {
+				if conn, err := net.DialTimeout("tcp", l.Target.String(), requestTimeout); err == nil && errors.Join(ask(conn), conn.Close()) == nil {
+					answered.Add(1)
+				}
+			}
+		})
 	}
 	work.Wait()
-	r := loadResult{Took: time.Since(begin)}
-	took := slices.Sorted(slices.Values(slices.Concat(all...)))
-	for _, n := range faults {
-		r.Faults += n
-	}
-	r.Requests = len(took)
-	if len(took) == 0 {
+	r := loadResult{Requests: int(answered.Load()), Took: time.Since(begin)}
+	if r.Requests == 0 {
 		r.Fault = "no request was answered"
-		return r
 	}
-	r.P50, r.P99 = quantile(took, 0.5), quantile(took, 0.99)
 	return r
-}
-
-// quantile of sorted values: the smallest that is not below that part.
-func quantile(sorted []time.Duration, q float64) time.Duration {
-	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }
 
 // requestTimeout is far above every round trip and bounds a lost packet's.
 const requestTimeout = 2 * time.Second
-
-func (l load) client(ctx context.Context) (took []time.Duration, faults int) {
-	var conn net.Conn
-	for ctx.Err() == nil {
-		begin := time.Now()
-		var err error
-		if conn == nil {
-			if conn, err = net.DialTimeout("tcp", l.Target.String(), requestTimeout); err != nil {
-				faults++
-				continue
-			}
-		}
-		err = ask(conn)
-		if err != nil || !l.KeepAlive {
-			err = errors.Join(err, conn.Close())
-			conn = nil
-		}
-		if err != nil {
-			faults++
-			continue
-		}
-		took = append(took, time.Since(begin))
-	}
-	if conn != nil && conn.Close() != nil {
-		faults++
-	}
-	return took, faults
-}
 
 func ask(conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command proxier measures muster-proxier beside kube-proxy, in its modes ipvs
-// and nftables: how fast the kernel follows the API, what that costs, and how
-// fast connections are. All three are the real programs, run one after the
+// Command proxier measures muster-proxier beside kube-proxy, in its mode
+// nftables: how fast the kernel follows the API, what that costs, and how
+// fast connections are. Both are the real programs, run one after the
 // other in one lab machine, each in a new network namespace, against an API
 // server in that machine which serves them the same objects from memory. It
 // prints what it found and, with -out, puts it into a section of a Markdown

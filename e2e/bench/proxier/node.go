@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,22 +18,20 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/muster-project/muster/e2e/bench/document"
 )
 
 // How much is measured. Every contender gets the same.
 const (
 	singleChanges    = 20
-	fewestChanges    = 5
-	changesTime      = 2 * time.Minute // after this the fewest are enough
 	rollingServices  = 20
 	rollingEndpoints = rollingServices * perService
 	rollingPause     = 20 * time.Millisecond // between two events
-	tracedChanges    = 5
 	// changePause is more than kube-proxy rests between two passes (its
 	// minSyncPeriod is a second), so that no change waits for another.
 	changePause = 1200 * time.Millisecond
-	// restTime is more than kube-proxy's syncPeriod of 30 s.
-	restTime    = 35 * time.Second
+	restTime    = 10 * time.Second
 	loadTime    = 3 * time.Second
 	loadClients = 4
 	// quietCPU is what a contender may use of the core and count as being at
@@ -50,7 +49,6 @@ type session struct {
 	eye       eye
 	network   *network
 	process   *process
-	forks     *forks
 	programs  string
 	dir       string
 	serving   [][]netip.Addr // by Service: its endpoints now
@@ -80,16 +78,13 @@ func measureNode(ctx context.Context, args []string, out, errOut io.Writer) (err
 		return errors.Join(err, s.close())
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	steps := []func(context.Context) error{s.cold, s.settle, s.change, s.rolling, s.settle, s.rest, s.resync, s.data, s.trace}
+	steps := []func(context.Context) error{s.cold, s.settle, s.change, s.rolling, s.settle, s.rest, s.memory, s.data}
 	if *memoryOnly {
 		steps = []func(context.Context) error{s.cold, s.settle, s.memory}
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
-		}
-		if s.result.Cold.Over {
-			break // what is not complete cannot be compared
 		}
 	}
 	return json.NewEncoder(out).Encode(s.result)
@@ -117,9 +112,6 @@ func (s *session) open(ctx context.Context) (err error) {
 	}
 	s.replaced = make([]int, s.cluster.services)
 	if s.api, err = newAPI(s.cluster); err != nil {
-		return err
-	}
-	if s.forks, err = watchForks(); err != nil {
 		return err
 	}
 	if s.eye, err = openEye(s.who); err != nil {
@@ -166,9 +158,6 @@ func (s *session) close() error {
 	if s.process != nil {
 		faults = append(faults, s.process.stop())
 	}
-	if s.forks != nil {
-		s.forks.close()
-	}
 	if s.eye != nil {
 		faults = append(faults, s.eye.close())
 	}
@@ -185,14 +174,9 @@ func (s *session) within(ctx context.Context) (context.Context, context.CancelFu
 
 var errOver = errors.New("not within the bound")
 
-// until waits for ok and says how long it took since a time, or that the bound
-// was over first.
-func (s *session) until(ctx context.Context, since time.Time, ok func() (bool, error)) (bounded, error) {
-	took, err := await(ctx, since, s.process.alive(ok))
-	if errors.Is(err, errOver) {
-		return bounded{Took: took, Over: true}, nil
-	}
-	return bounded{Took: took}, err
+// until waits for ok, and returns how long that took since a time.
+func (s *session) until(ctx context.Context, since time.Time, ok func() (bool, error)) (time.Duration, error) {
+	return await(ctx, since, s.process.alive(ok))
 }
 
 // cold starts the API and the contender and waits for the kernel.
@@ -210,18 +194,25 @@ func (s *session) cold(ctx context.Context) error {
 	if s.process, err = s.who.start(context.WithoutCancel(ctx), s.dir, s.programs, listener.Addr().String()); err != nil {
 		return err
 	}
-	s.forks.follow(s.process.command.Process.Pid)
 	s.result.Cold, err = s.until(ctx, begin, func() (bool, error) { return s.eye.complete(s.cluster) })
 	if err != nil {
 		return fmt.Errorf("cold start: %w\n%s", err, s.process.output)
 	}
-	if s.result.ColdCPU, err = s.process.cpu(); err != nil {
-		return err
+	cpu, err := s.process.cpu()
+	s.say("cold start: %.2fs, %.2fs of CPU", s.result.Cold.Seconds(), cpu.Seconds())
+	return cmp.Or(err, s.sample())
+}
+
+// sample checks the endpoints of the last Service, and of some others.
+func (s *session) sample() error {
+	for service := s.cluster.services - 1; service > 0; service -= 1 + s.cluster.services/50 {
+		for _, endpoint := range s.serving[service] {
+			if ok, err := s.eye.serves(service, endpoint); !ok {
+				return cmp.Or(err, fmt.Errorf("after the cold start, %s lacks %s", serviceName(service), endpoint))
+			}
+		}
 	}
-	s.result.ColdForks, err = s.forks.so()
-	s.say("cold start: %.2fs, over the bound: %v, %.2fs of CPU, %d forks", s.result.Cold.Took.Seconds(), s.result.Cold.Over,
-		s.result.ColdCPU.Seconds(), s.result.ColdForks)
-	return err
+	return nil
 }
 
 // settle waits until the contender is at rest; one that never is goes on after
@@ -279,36 +270,21 @@ func (s *session) spread(n int) int {
 func (s *session) change(ctx context.Context) error {
 	ctx, cancel := s.within(ctx)
 	defer cancel()
-	begin := time.Now()
 	for n := range singleChanges {
-		if n >= fewestChanges && time.Since(begin) > changesTime {
-			break
-		}
-		if err := pause(ctx, changePause); errors.Is(err, errOver) {
-			break // those that were made count
-		} else if err != nil {
+		if err := pause(ctx, changePause); err != nil {
 			return err
 		}
-		took, err := s.changeOnce(ctx, n)
+		service, begin := s.spread(n), time.Now()
+		endpoint, err := s.replace(service, n%perService)
+		if err != nil {
+			return err
+		}
+		took, err := s.until(ctx, begin, func() (bool, error) { return s.eye.serves(service, endpoint) })
 		if err != nil {
 			return fmt.Errorf("change %d: %w", n, err)
 		}
-		s.result.Changes = append(s.result.Changes, took.Took)
-		if took.Over {
-			s.result.Late = true
-			break
-		}
+		s.result.Changes = append(s.result.Changes, took)
 	}
-	s.say("%d changes: median %s, p99 %s", len(s.result.Changes), s.result.change(0.5).Took, s.result.change(0.99).Took)
+	s.say("one change: %s", document.Median(s.result.Changes))
 	return nil
-}
-
-func (s *session) changeOnce(ctx context.Context, n int) (bounded, error) {
-	service := s.spread(n)
-	begin := time.Now()
-	endpoint, err := s.replace(service, n%perService)
-	if err != nil {
-		return bounded{}, err
-	}
-	return s.until(ctx, begin, func() (bool, error) { return s.eye.serves(service, endpoint) })
 }

@@ -25,22 +25,22 @@ import (
 
 // options are the command line.
 type options struct {
-	sizes  []int
-	out    string
-	lab    string
-	bound  time.Duration
-	budget time.Duration
+	sizes []int
+	out   string
+	lab   string
+	bound time.Duration
+	runs  int
 }
 
 func parse(args []string, errOut io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("proxier", flag.ContinueOnError)
 	flags.SetOutput(errOut)
-	sizes := flags.String("sizes", "100,1000,5000,10000", "numbers of Services")
+	sizes := flags.String("sizes", "1000,5000,50000", "numbers of Services")
 	flags.StringVar(&o.out, "out", "", "Markdown file whose proxier section is replaced (docs/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "bench-proxier", "name of the lab; one of that name is removed first")
 	flags.DurationVar(&o.bound, "bound", 10*time.Minute, "how long each measurement may take")
-	flags.DurationVar(&o.budget, "budget", 2*time.Hour, "how long all may take; what is not begun by then is left out")
+	flags.IntVar(&o.runs, "runs", 3, "of each program at each size")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -50,6 +50,9 @@ func parse(args []string, errOut io.Writer) (options, error) {
 			return o, fmt.Errorf("-sizes: %q: not a number from 2 to 50000", text)
 		}
 		o.sizes = append(o.sizes, n)
+	}
+	if o.runs < 1 {
+		return o, errors.New("want -runs of at least 1")
 	}
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("%q: this program takes flags only", flags.Arg(0))
@@ -64,8 +67,8 @@ const (
 	memoryMiB = 3072
 	// programsDir is where the programs lie in it.
 	programsDir = "/opt/bench"
-	// idleServices is the size at which memory alone is measured.
-	idleServices = 10
+	// peerServices is the largest size of kube-proxy.
+	peerServices = 5000
 	// patience is how long the lab itself may take.
 	patience = 5 * time.Minute
 )
@@ -76,7 +79,6 @@ type operator struct {
 	progress io.Writer
 	start    time.Time
 	lab      *lab.Lab
-	failures []error
 }
 
 // operate is the program outside of the machine.
@@ -99,32 +101,25 @@ func operate(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err := build(ctx, dir); err != nil {
 		return err
 	}
-	idle, full, err := o.measure(ctx, dir)
+	all, err := o.measure(ctx, dir)
 	if err != nil {
 		return err
 	}
-	section, err := render(where, o.options, time.Since(o.start), idle, full)
+	section, err := render(where, o.options, all)
 	if err != nil {
 		return err
 	}
-	if _, err := out.Write(section); err != nil {
-		return err
-	}
-	if o.out != "" {
-		err = document.Section{Name: "proxier", By: "e2e/bench/proxier"}.Replace(o.out, section)
-	}
-	return errors.Join(append(o.failures, err)...)
+	return document.Section{Name: "proxier", By: "e2e/bench/proxier"}.Publish(out, o.out, section)
 }
 
 func (o *operator) say(format string, args ...any) {
 	fmt.Fprintf(o.progress, "%7.1fs  %s\n", time.Since(o.start).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// measure does everything in one machine: memory at a handful of Services,
-// then each size.
-func (o *operator) measure(ctx context.Context, dir string) (idle, full []result, err error) {
+// measure does everything in one machine, the sizes and contenders in turn.
+func (o *operator) measure(ctx context.Context, dir string) (all []result, err error) {
 	if err := lab.Down(ctx, o.options.lab); err != nil {
-		return nil, nil, fmt.Errorf("remove an earlier lab %s: %w", o.options.lab, err)
+		return nil, fmt.Errorf("remove an earlier lab %s: %w", o.options.lab, err)
 	}
 	defer func() {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
@@ -132,25 +127,21 @@ func (o *operator) measure(ctx context.Context, dir string) (idle, full []result
 		err = errors.Join(err, lab.Down(ending, o.options.lab))
 	}()
 	if err := o.up(ctx, dir); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	for _, who := range contenders() {
-		r, err := o.node(ctx, who, idleServices, "-memory-only")
-		if err != nil {
-			return nil, nil, err
-		}
-		idle = append(idle, r)
-	}
-	for _, size := range o.sizes {
-		for _, who := range contenders() {
+	for _, size := range slices.Repeat(o.sizes, o.runs) {
+		for _, who := range []contender{muster, kubeNFT} {
+			if who != muster && size > peerServices {
+				continue
+			}
 			r, err := o.node(ctx, who, size)
 			if err != nil {
-				return nil, nil, err
+				return nil, err
 			}
-			full = append(full, r)
+			all = append(all, r)
 		}
 	}
-	return idle, full, nil
+	return all, nil
 }
 
 // up starts the machine and uploads the programs.
@@ -165,62 +156,31 @@ func (o *operator) up(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	// It exits with 1 where some unit failed, which is no matter here. The machine's kernel allocates
-	// several pages at once, and memory is measured here.
-	if _, err := o.lab.Run(ctx, machine, "systemctl is-system-running --wait >/dev/null; echo 1 > /sys/module/kernel/parameters/fault_around"); err != nil {
+	// It exits with 1 where some unit failed, which is no matter here.
+	if _, err := o.lab.Run(ctx, machine, "systemctl is-system-running --wait >/dev/null || true"); err != nil {
 		return err
 	}
 	return o.lab.Unpack(ctx, machine, programsDir, func(w *tar.Writer) error { return w.AddFS(os.DirFS(filepath.Join(dir, "send"))) })
 }
 
-// attempts is how often a contender may begin: kube-proxy has crashed on User
-// Mode Linux where it starts programs while it has gigabytes of address space.
-const attempts = 2
-
-// node measures one contender at one size. One that cannot be measured is
-// reported as such, and the next has its turn.
-func (o *operator) node(ctx context.Context, who contender, services int, more ...string) (result, error) {
+// node measures one contender at one size.
+func (o *operator) node(ctx context.Context, who contender, services int) (result, error) {
 	r := result{Contender: who, Services: services}
-	if time.Since(o.start) > o.budget {
-		r.Skipped = "no time left"
-		return r, nil
-	}
 	o.say("%s, %d Services", who, services)
 	ssh, err := o.lab.SSH(machine)
 	if err != nil {
 		return r, err
 	}
-	args := append([]string{"unshare", "--net", programsDir + "/bench", "node", "-contender", string(who),
-		"-services", strconv.Itoa(services), "-bound", o.bound.String()}, more...)
+	args := []string{"unshare", "--net", programsDir + "/bench", "node", "-contender", string(who),
+		"-services", strconv.Itoa(services), "-bound", o.bound.String()}
 	var out bytes.Buffer
-	for range attempts {
-		out.Reset()
-		command := exec.CommandContext(ctx, ssh[0], append(ssh[1:], args...)...)
-		command.Stdout, command.Stderr = &out, o.progress
-		if err = command.Run(); err == nil || ctx.Err() != nil {
-			break
-		}
-		o.say("%s with %d Services ended: %v", who, services, err)
-	}
-	switch {
-	case ctx.Err() != nil:
-		return r, ctx.Err()
-	case err != nil:
-		o.failures = append(o.failures, fmt.Errorf("%s with %d Services: %w", who, services, err))
-		r.Skipped = "could not be measured"
-		return r, nil
+	command := exec.CommandContext(ctx, ssh[0], append(ssh[1:], args...)...)
+	command.Stdout, command.Stderr = &out, o.progress
+	if err := command.Run(); err != nil {
+		return r, fmt.Errorf("%s with %d Services: %w", who, services, err)
 	}
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil {
 		return r, fmt.Errorf("read what the machine measured: %w in %.200q", err, out.Bytes())
 	}
 	return r, nil
-}
-
-// find gives the result of a contender at a size.
-func find(all []result, who contender, services int) (result, bool) {
-	i := slices.IndexFunc(all, func(r result) bool { return r.Contender == who && r.Services == services })
-	if i < 0 {
-		return result{}, false
-	}
-	return all[i], true
 }
