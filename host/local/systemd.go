@@ -49,13 +49,11 @@ func (s *Systemd) State(ctx context.Context, name string) (host.UnitState, error
 	if err != nil {
 		return state, err
 	}
-	props, err := conn.GetUnitPropertiesContext(ctx, name)
+	unit, err := status(ctx, conn, name)
 	if err != nil {
-		return state, fmt.Errorf("query systemd for %s: %w", name, err)
+		return state, err
 	}
-	active, _ := props["ActiveState"].(string)
-	state.Active = active == "active"
-	state.Sub, _ = props["SubState"].(string)
+	state.Active, state.Sub = unit.ActiveState == "active", unit.SubState
 	// UnitFileState is that of the last reload, so the link on disk is checked instead.
 	state.Enabled = enabled(name)
 	return state, nil
@@ -151,16 +149,22 @@ func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name strin
 	return nil
 }
 
+// status does not ask for all properties, for some of which systemd searches its directories.
+func status(ctx context.Context, conn *dbus.Conn, name string) (dbus.UnitStatus, error) {
+	units, err := conn.ListUnitsByNamesContext(ctx, []string{name})
+	if err == nil && len(units) == 0 {
+		err = errors.New("invalid unit name")
+	}
+	if err != nil {
+		return dbus.UnitStatus{}, fmt.Errorf("query systemd for %s: %w", name, err)
+	}
+	return units[0], nil
+}
+
 // activity returns a unit's ActiveState, and whether it has a pending job.
 func activity(ctx context.Context, conn *dbus.Conn, name string) (state string, busy bool, err error) {
-	props, err := conn.GetUnitPropertiesContext(ctx, name)
-	if err != nil {
-		return "", false, fmt.Errorf("query systemd for %s: %w", name, err)
-	}
-	state, _ = props["ActiveState"].(string)
-	// Job is (id, object path); the id is 0 without one.
-	job, _ := props["Job"].([]any)
-	return state, len(job) != 2 || job[0] != uint32(0), nil
+	unit, err := status(ctx, conn, name)
+	return unit.ActiveState, unit.JobId != 0, err
 }
 
 // settle waits until the unit has no pending job and returns its ActiveState. It polls,
