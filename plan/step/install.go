@@ -133,6 +133,11 @@ func (c *checked) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// WriteTo writes whole blocks of zstd, where io.Copy would make four system calls for each.
+func (c *checked) WriteTo(w io.Writer) (int64, error) {
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{c}, make([]byte, 128<<10))
+}
+
 // Image imports a container image of the bundle into containerd.
 type Image struct {
 	Ref  string
