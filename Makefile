@@ -167,11 +167,6 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 bench: PACKAGES_FOR = ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/planes -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/hollow -out docs/benchmarks.md
-	$(GO) test ./pool -run NONE -bench FiftyHosts -benchtime 1x -out ../docs/benchmarks.md
-	$(GO) run ./e2e/bench/network -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/addons -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers

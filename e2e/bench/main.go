@@ -71,5 +71,5 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return document.Section{Name: "install", By: "e2e/bench"}.Publish(out, o.out, section)
+	return document.Section{Name: "install", By: "e2e/bench", Headlines: headlines(rows(r))}.Publish(out, o.out, section)
 }

@@ -47,6 +47,7 @@ func (b *bench) musterRun(ctx context.Context, l *lab.Lab) (musterRun, error) {
 			out, err := b.command(ctx, b.muster, append(args, "-o", "json")...)
 			if err == nil {
 				*report, err = parseReport(out)
+				b.say("phases: %v", report.Phases)
 			}
 			return err
 		})

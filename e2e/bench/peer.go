@@ -102,7 +102,11 @@ func (b *bench) preparePeer(ctx context.Context, l *lab.Lab, machine string, wan
 		if a.Group != bundle.Peer || a.Kind != bundle.Image || !wanted(a.Name) {
 			continue
 		}
-		if err := load(ctx, m, a, &p); err != nil {
+		counted := &p
+		if a.Name == "peer-kube-controller-manager" || a.Name == "peer-kube-scheduler" {
+			counted = new(preparation) // their program is a layer of the API server's image, which a registry sends once
+		}
+		if err := load(ctx, m, a, counted); err != nil {
 			return p, fmt.Errorf("load %s on %s: %w", a.Ref, machine, err)
 		}
 	}

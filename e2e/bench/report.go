@@ -23,22 +23,24 @@ type section struct {
 	document.Place
 	Runs     int
 	Rows     []row
-	Phases   []span // of muster's median init
-	Reach    string // seconds before the first phase: connect, upload muster-node, ask
 	Sent     string // MB, by init
 	JoinSent string
 	Ignored  string
 }
 
 // row is one comparison.
-type row struct{ What, Muster, Peer, Ratio string }
+type row struct {
+	document.Headline
+	Ours, Theirs string
+	atTop        bool
+}
 
 func render(where document.Place, r results) ([]byte, error) {
 	text, err := files.ReadFile("files/section.md.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	t, err := template.New("section").Funcs(template.FuncMap{"s": func(v float64) string { return fmt.Sprintf("%.1f", v) }}).Parse(string(text))
+	t, err := template.New("section").Parse(string(text))
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +56,6 @@ func summary(where document.Place, r results) section {
 	return section{
 		Place: where, Runs: len(r.muster),
 		Rows:     rows(r),
-		Phases:   typical.initReport.Phases,
-		Reach:    text(reach(typical.initReport)),
 		Sent:     megabytes(typical.initReport.BytesSent),
 		JoinSent: megabytes(join.joinReport.BytesSent),
 		Ignored:  strings.Join(kubeadm.Ignored(), ", "),
@@ -68,27 +68,47 @@ func rows(r results) []row {
 	peerBare := times(r.peer, func(p peerRun) time.Duration { return p.prepared.all() + p.init.wall + p.network.wall })
 	peerJoin := times(r.peer, func(p peerRun) time.Duration { return p.join.wall })
 	ssh := times(r.muster, func(m musterRun) time.Duration { return m.daily.ssh })
+	const initAlone, joinAlone, login = "`kubeadm init` alone", "`kubeadm join`, prepared", "`ssh HOST true`"
 	return slices.Concat([]row{
-		compare("control plane, from a bare machine until DNS answers, s", dns, peerBare),
-		compare("the same, beside `kubeadm init` alone", dns, peerInit),
-		compare("all of `muster init`, with its test pod and first backup", times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
-		compare("join until Ready, s", values(r.muster, func(m musterRun) float64 { return m.joinReport.end("cni") }), peerJoin),
-		compare("all of `muster join`, with its test pods", times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
-		compare("`apply` with nothing to do, beside `ssh HOST true` to 3 hosts, s", times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh),
-		compare("`status`, beside the same", times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh),
+		compare("bare control plane until DNS answers, s", "kubeadm, the same", dns, peerBare).top(),
+		compare("the same, s", initAlone, dns, peerInit).top(),
+		compare("all of `muster init`, s", initAlone, times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
+		compare("bare worker until Ready, s", joinAlone, values(r.muster, func(m musterRun) float64 { return m.joinReport.end("cni") }), peerJoin).top(),
+		compare("all of `muster join`, s", joinAlone, times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
+		compare("`apply` of 3 hosts with nothing to do, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh).top(),
+		compare("`status` of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh).top(),
 	},
-		r.idleRows("idle worker", func(a atRest) usage { return a.empty[worker] }),
-		r.idleRows(fmt.Sprintf("with %d pods", idlePods), func(a atRest) usage { return a.withPods[worker] }),
-		r.idleRows("idle control plane", func(a atRest) usage { return a.empty[controlPlane] }),
-		r.idleRows("with these pods on the worker", func(a atRest) usage { return a.withPods[controlPlane] }),
+		r.idleRows("idle worker", true, func(a atRest) usage { return a.empty[worker] }),
+		r.idleRows(fmt.Sprintf("worker with %d pods", idlePods), true, func(a atRest) usage { return a.withPods[worker] }),
+		r.idleRows("idle control plane", true, func(a atRest) usage { return a.empty[controlPlane] }),
+		r.idleRows("with these pods on the worker", false, func(a atRest) usage { return a.withPods[controlPlane] }),
 	)
 }
 
-func (r results) idleRows(what string, of func(atRest) usage) []row {
+func (r results) idleRows(what string, atTop bool, of func(atRest) usage) []row {
 	one := func(unit string, part func(usage) float64) row {
-		return compare(what+", "+unit, values(r.muster, func(m musterRun) float64 { return part(of(m.idle)) }), values(r.peer, func(p peerRun) float64 { return part(of(p.idle)) }))
+		ours := values(r.muster, func(m musterRun) float64 { return part(of(m.idle)) })
+		row := compare(what+", "+unit, "kubeadm", ours, values(r.peer, func(p peerRun) float64 { return part(of(p.idle)) }))
+		row.atTop = atTop
+		return row
 	}
-	return []row{one("MB", func(u usage) float64 { return u.megabytes }), one("% of a core", func(u usage) float64 { return u.percent })}
+	return []row{one("memory, MB", func(u usage) float64 { return u.megabytes }), one("CPU, %", func(u usage) float64 { return u.percent })}
+}
+
+// top makes the row a headline.
+func (r row) top() row {
+	r.atTop = true
+	return r
+}
+
+func headlines(rows []row) (all []document.Headline) {
+	for _, r := range rows {
+		if r.atTop {
+			r.What = r.What[:strings.LastIndex(r.What, ",")] // a ratio has no unit
+			all = append(all, r.Headline)
+		}
+	}
+	return all
 }
 
 func values[T musterRun | peerRun](runs []T, of func(T) float64) []float64 {
@@ -104,8 +124,8 @@ func times[T musterRun | peerRun](runs []T, of func(T) time.Duration) []float64 
 	return values(runs, func(r T) float64 { return of(r).Seconds() })
 }
 
-func compare(what string, muster, peer []float64) row {
-	return row{what, list(muster), list(peer), fmt.Sprintf("%.2f", document.Median(muster)/document.Median(peer))}
+func compare(what, peer string, ours, theirs []float64) row {
+	return row{Headline: document.Headline{What: what, Peer: peer, Ratio: document.Median(ours) / document.Median(theirs)}, Ours: list(ours), Theirs: list(theirs)}
 }
 
 // list is the median, and all values in the order they were measured.
@@ -117,14 +137,4 @@ func list(values []float64) string {
 	return fmt.Sprintf("**%.1f** (%s)", document.Median(values), strings.Join(all, ", "))
 }
 
-func text(d time.Duration) string { return fmt.Sprintf("%.1f", d.Seconds()) }
-
 func megabytes(n int64) string { return fmt.Sprintf("%.1f", float64(n)/1e6) }
-
-// reach is how long hosts were being reached: until the first phase began.
-func reach(r runReport) time.Duration {
-	if len(r.Phases) == 0 {
-		return 0
-	}
-	return time.Duration(r.Phases[0].From * float64(time.Second))
-}

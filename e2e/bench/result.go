@@ -65,6 +65,8 @@ type span struct {
 	To    float64 `json:"to"`
 }
 
+func (s span) String() string { return fmt.Sprintf("%s %.1f-%.1f", s.Phase, s.From, s.To) }
+
 // end returns when a phase has ended.
 func (r runReport) end(phase string) float64 {
 	for _, p := range r.Phases {

@@ -63,3 +63,14 @@ func TestModelOf(t *testing.T) {
 		t.Error("nothing is known of a processor without a name")
 	}
 }
+
+func TestHeadlinesReplaceTheirOwnRows(t *testing.T) {
+	file := headlineHeader + "\nSee [this](#many-hosts).\n"
+	file = withHeadlines(file, "## Many hosts\n", []Headline{{"a", "x", 1}, {"b", "x", 2}})
+	file = withHeadlines(file, "## Shim\n", []Headline{{"c", "y", 12.4}})
+	file = withHeadlines(file, "## Many hosts\n", []Headline{{"d", "x", 0.0456}})
+	want := headlineHeader + "| [d](#many-hosts) | x | **0.046** |\n| [c](#shim) | y | **12** |\n\nSee [this](#many-hosts).\n"
+	if file != want {
+		t.Errorf("got\n%s\nwant\n%s", file, want)
+	}
+}

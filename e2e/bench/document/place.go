@@ -26,6 +26,11 @@ type Place struct {
 	Commit string
 }
 
+// Measured returns the sentence with which the section of a command begins.
+func (p Place) Measured(command string) string {
+	return fmt.Sprintf("`%s`: %d cores (%s), Linux %s. <!-- commit %s, load %s -->", command, p.Cores, p.Model, p.Kernel, p.Commit, p.Load)
+}
+
 // Here describes this computer and the source tree around the working
 // directory.
 func Here(ctx context.Context) (Place, error) {
@@ -68,7 +73,7 @@ func commit(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("ask git for the commit: %w; run this inside the source tree", err)
 	}
-	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--untracked-files=no").Output()
+	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--untracked-files=no", "--", ":/", ":/!*.md").Output()
 	if err != nil {
 		return "", fmt.Errorf("ask git for changes: %w", err)
 	}

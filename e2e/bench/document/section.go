@@ -16,6 +16,8 @@ import (
 type Section struct {
 	Name string
 	By   string // the program's directory
+
+	Headlines []Headline
 }
 
 // marks are the lines around the section.
@@ -45,7 +47,7 @@ func (s Section) Replace(path string, text []byte) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	return os.WriteFile(path, []byte(replaced), 0o644)
+	return os.WriteFile(path, []byte(withHeadlines(replaced, string(text), s.Headlines)), 0o644)
 }
 
 func (s Section) in(old, text string) (string, error) {

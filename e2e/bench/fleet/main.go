@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command fleet measures muster beside ansible-core on 10, 100 and 1,000 fake hosts (package
-// fakefleet), over SSH on the loopback address with several latencies.
+// Command fleet measures muster beside ansible-core on fake hosts (package
+// fakefleet), over SSH on the loopback address.
 package main
 
 import (
@@ -38,10 +38,10 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	o := options{log: errOut}
 	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
 	flags.SetOutput(errOut)
-	flags.IntSliceVar(&o.hosts, "hosts", []int{10, 100, 1000}, "sizes of the fleets, at least 3")
-	flags.DurationSliceVar(&o.latencies, "latencies", []time.Duration{0, 20 * time.Millisecond, 100 * time.Millisecond}, "round-trip times")
-	flags.IntVar(&o.ansible, "ansible", 1000, "size of the largest fleet on which ansible runs")
-	flags.IntVar(&o.runs, "runs", 3, "how often muster runs each command")
+	flags.IntSliceVar(&o.hosts, "hosts", []int{100, 1000}, "sizes of the fleets, at least 3")
+	flags.DurationSliceVar(&o.latencies, "latencies", []time.Duration{0}, "round-trip times")
+	flags.IntVar(&o.ansible, "ansible", 100, "size of the largest fleet on which ansible runs")
+	flags.IntVar(&o.runs, "runs", 3, "how often each command runs")
 	flags.StringVar(&o.muster, "muster", "", "the `program`; empty builds ./cmd/muster")
 	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
@@ -77,5 +77,5 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	if r.rows, err = o.measure(ctx); err != nil {
 		return err
 	}
-	return document.Section{Name: "fleet", By: "e2e/bench/fleet"}.Publish(out, o.out, r.render(where))
+	return document.Section{Name: "fleet", By: "e2e/bench/fleet", Headlines: r.headlines()}.Publish(out, o.out, r.render(where))
 }

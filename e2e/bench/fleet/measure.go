@@ -56,13 +56,13 @@ func (o options) start(hosts int) (f *fakefleet.Fleet, stop func(), err error) {
 	return f, func() { _ = errors.Join(f.Close(), os.RemoveAll(dir)) }, err // the directory above is deleted at the end
 }
 
-// measure returns a row for each size, latency and command. muster runs o.runs times, each time on a new fleet, and a row has
-// the run with the median time. The sizes take turns, as the speed of a computer may drift. ansible runs in the middle turn.
+// measure returns a row for each size, latency and command. Each runs o.runs times, each time on a new fleet, and a row has
+// the run with the median time. The sizes take turns, as the speed of a computer may drift.
 func (o options) measure(ctx context.Context) ([]row, error) {
 	all := make([][]row, o.runs)
 	for i := range all {
 		for _, hosts := range o.hosts {
-			rows, err := o.measureOnce(ctx, hosts, hosts <= o.ansible && i == o.runs/2)
+			rows, err := o.measureOnce(ctx, hosts, hosts <= o.ansible)
 			if err != nil {
 				return nil, fmt.Errorf("%d hosts: %w", hosts, err)
 			}
@@ -71,11 +71,14 @@ func (o options) measure(ctx context.Context) ([]row, error) {
 	}
 	rows := slices.Clone(all[o.runs/2])
 	for i := range rows {
-		var costs []cost
+		var costs, peer []cost
 		for _, run := range all {
-			costs = append(costs, run[i].muster)
+			costs, peer = append(costs, run[i].muster), append(peer, run[i].ansible)
 		}
-		slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.wall, b.wall) })
+		byTime := func(a, b cost) int { return cmp.Compare(a.wall, b.wall) }
+		slices.SortFunc(costs, byTime)
+		slices.SortFunc(peer, byTime)
+		rows[i].ansible = peer[o.runs/2]
 		rows[i].muster, rows[i].fastest, rows[i].slowest = costs[o.runs/2], costs[0].wall, costs[o.runs-1].wall
 		for _, c := range costs {
 			rows[i].muster.writes = max(rows[i].muster.writes, c.writes) // one write in any run is too many

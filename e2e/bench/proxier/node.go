@@ -65,7 +65,6 @@ func measureNode(ctx context.Context, args []string, out, errOut io.Writer) (err
 	flags := flag.NewFlagSet("node", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	who := flags.String("contender", "", "who")
-	memoryOnly := flags.Bool("memory-only", false, "measure the cold start and memory, no more")
 	flags.IntVar(&s.cluster.services, "services", 100, "how many")
 	flags.DurationVar(&s.bound, "bound", 10*time.Minute, "of each measurement")
 	if err := flags.Parse(args); err != nil {
@@ -79,9 +78,6 @@ func measureNode(ctx context.Context, args []string, out, errOut io.Writer) (err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	steps := []func(context.Context) error{s.cold, s.settle, s.change, s.rolling, s.settle, s.rest, s.memory, s.data}
-	if *memoryOnly {
-		steps = []func(context.Context) error{s.cold, s.settle, s.memory}
-	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err

@@ -109,7 +109,7 @@ func operate(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return document.Section{Name: "proxier", By: "e2e/bench/proxier"}.Publish(out, o.out, section)
+	return document.Section{Name: "proxier", By: "e2e/bench/proxier", Headlines: headlines(all)}.Publish(out, o.out, section)
 }
 
 func (o *operator) say(format string, args ...any) {

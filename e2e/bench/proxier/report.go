@@ -6,6 +6,7 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
+	"strings"
 	"text/template"
 	"time"
 
@@ -37,10 +38,10 @@ func measurements() []measurement {
 	return []measurement{
 		{"cold start, s", 2, func(r result) float64 { return r.Cold.Seconds() }},
 		{"one endpoint replaced, ms", 1, func(r result) float64 { return ms(document.Median(r.Changes)) }},
-		{fmt.Sprintf("CPU time for %d of them, %s apart, ms", rollingEndpoints, rollingPause), 0, func(r result) float64 { return ms(r.RollingCPU) }},
-		{"CPU time at rest, ms per s", 0, func(r result) float64 { return ms(r.RestCPU) / restTime.Seconds() }},
 		{"peak resident memory, MB", 0, func(r result) float64 { return float64(r.PeakRSS) / 1e6 }},
 		{"peak of its cgroup, MB", 0, func(r result) float64 { return float64(r.PeakMemory) / 1e6 }},
+		{fmt.Sprintf("CPU time for %d changes, %s apart, ms", rollingEndpoints, rollingPause), 0, func(r result) float64 { return ms(r.RollingCPU) }},
+		{"CPU time at rest, ms per s", 0, func(r result) float64 { return ms(r.RestCPU) / restTime.Seconds() }},
 		{"connections to a ClusterIP per s", 0, func(r result) float64 { return r.Data.rate() }},
 	}
 }
@@ -63,17 +64,36 @@ func render(where document.Place, o options, all []result) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// cell has muster's median at a size, and kube-proxy's if it has run.
-func (m measurement) cell(size int, all []result) string {
-	values := map[contender][]float64{}
+// median is that of a contender's runs at a size.
+func (m measurement) median(who contender, size int, all []result) (median float64, ran bool) {
+	var values []float64
 	for _, r := range all {
-		if r.Services == size {
-			values[r.Contender] = append(values[r.Contender], m.value(r))
+		if r.Contender == who && r.Services == size {
+			values = append(values, m.value(r))
 		}
 	}
-	text := fmt.Sprintf("**%.*f**", m.decimals, document.Median(values[muster]))
-	if peer := values[kubeNFT]; peer != nil {
-		text += fmt.Sprintf(" (%.*f)", m.decimals, document.Median(peer))
+	return document.Median(values), values != nil
+}
+
+// cell has muster's median at a size, and kube-proxy's if it has run.
+func (m measurement) cell(size int, all []result) string {
+	ours, _ := m.median(muster, size, all)
+	text := fmt.Sprintf("**%.*f**", m.decimals, ours)
+	if theirs, ran := m.median(kubeNFT, size, all); ran {
+		text += fmt.Sprintf(" (%.*f)", m.decimals, theirs)
 	}
 	return text
+}
+
+// headlines has the first three measurements at the first size.
+func headlines(all []result) (rows []document.Headline) {
+	size := all[0].Services
+	for _, m := range measurements()[:3] {
+		ours, _ := m.median(muster, size, all)
+		if theirs, ran := m.median(kubeNFT, size, all); ran {
+			what, _, _ := strings.Cut(m.title, ",")
+			rows = append(rows, document.Headline{What: fmt.Sprintf("%d Services, %s", size, what), Peer: "kube-proxy, nftables", Ratio: ours / theirs})
+		}
+	}
+	return rows
 }

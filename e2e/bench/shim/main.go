@@ -70,5 +70,5 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	section := render(where, o, results)
-	return document.Section{Name: "shim", By: "e2e/bench/shim"}.Publish(out, o.out, section)
+	return document.Section{Name: "shim", By: "e2e/bench/shim", Headlines: headlines(results[0], results[len(results)-1])}.Publish(out, o.out, section)
 }

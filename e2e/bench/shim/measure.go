@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +25,7 @@ type result struct {
 	// favored are the phases with the mount option favordynmods, which the service
 	// sets where muster installs it.
 	favored map[string][]time.Duration
-	whole   []time.Duration // for one container, with eight at a time
+	starts  map[int][]time.Duration // by the number of pods
 	output  throughput
 	memory  []usage // for each of podCounts
 }
@@ -36,11 +35,14 @@ type result struct {
 func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]result, error) {
 	results := make([]result, len(all))
 	for i, c := range all {
-		results[i] = result{name: c.name, phases: map[string][]time.Duration{}, favored: map[string][]time.Duration{}}
+		results[i] = result{name: c.name, phases: map[string][]time.Duration{}, favored: map[string][]time.Duration{}, starts: map[int][]time.Duration{}}
 	}
 	before, err := cgroup.FavorDynmods(false)
 	if err == nil {
 		err = lives(ctx, o, all, "serial", func(i int) map[string][]time.Duration { return results[i].phases })
+	}
+	if err == nil {
+		err = measureStarts(o, all, results)
 	}
 	if err == nil {
 		_, err = cgroup.FavorDynmods(true)
@@ -53,15 +55,6 @@ func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]
 		return nil, err
 	}
 	fmt.Fprintln(log, "phases measured")
-	for n := range 5 {
-		for i, c := range all {
-			took, err := parallel(c, n)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", c.name, err)
-			}
-			results[i].whole = append(results[i].whole, took)
-		}
-	}
 	for i, c := range all {
 		var err error
 		if results[i].output, err = writeMuch(c); err != nil {
@@ -186,38 +179,6 @@ func shutdown(ct *shimtest.Container) error {
 		return err
 	}
 	return nil
-}
-
-// parallel runs 40 containers, eight at a time, and gives the time for one.
-func parallel(c contender, round int) (time.Duration, error) {
-	const containers, atATime = 40, 8
-	begun := time.Now()
-	var all sync.WaitGroup
-	errs := make([]error, atATime)
-	for w := range atATime {
-		all.Go(func() {
-			for n := range containers / atATime {
-				errs[w] = errors.Join(errs[w], short(c, fmt.Sprintf("parallel-%d-%d-%d", round, w, n)))
-			}
-		})
-	}
-	all.Wait()
-	return time.Since(begun) / containers, errors.Join(errs...)
-}
-
-// short is a container that ends by itself.
-func short(c contender, id string) error {
-	ct, err := c.Start(shimtest.Spec{ID: id, Args: []string{"true"}})
-	if err != nil {
-		return err
-	}
-	if _, err := ct.Create(); err != nil {
-		return err
-	}
-	if _, err := ct.Begin(""); err != nil {
-		return err
-	}
-	return finish(ct)
 }
 
 // throughput is how fast a shim passes on output.

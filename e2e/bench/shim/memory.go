@@ -35,7 +35,7 @@ func (u usage) perPod() float64 { return float64(u.pss+u.kernel) / float64(u.pod
 
 func podCounts(most int) []int {
 	var counts []int
-	for _, n := range []int{1, 40, 100} {
+	for _, n := range []int{1, 100} {
 		if n <= most {
 			counts = append(counts, n)
 		}
@@ -46,8 +46,7 @@ func podCounts(most int) []int {
 // settled is how long shims get to give memory back.
 const settled = 35 * time.Second // containerd's own does so every 30
 
-// measureMemory makes pods of two containers with output fifos, as Kubernetes
-// has them, and looks at the shims.
+// measureMemory starts pods, and looks at the shims.
 func measureMemory(c contender, pods int) (u usage, err error) {
 	var containers []*shimtest.Container
 	defer func() {
@@ -58,27 +57,8 @@ func measureMemory(c contender, pods int) (u usage, err error) {
 		}
 	}()
 	for n := range pods {
-		id := fmt.Sprintf("pod-%d-%d", pods, n)
-		labels := map[string]string{"io.kubernetes.cri.sandbox-id": id}
-		pause, err := c.Start(shimtest.Spec{ID: id, Args: []string{"sleep", "10000"}, Annotations: labels})
-		if err != nil {
-			return u, err
-		}
-		if containers, err = begin(containers, pause); err != nil {
-			return u, err
-		}
-		spec := shimtest.Spec{ID: id + "-app", Args: []string{"sleep", "10000"}, Annotations: labels}
-		for _, to := range []*string{&spec.Stdout, &spec.Stderr} {
-			*to = filepath.Join(c.Dir, fmt.Sprintf("%s.%d", id, len(spec.Stdout)))
-			if err := shimtest.Fifo(*to); err != nil {
-				return u, err
-			}
-		}
-		app, err := pause.Join(spec)
-		if err != nil {
-			return u, err
-		}
-		if containers, err = begin(containers, app); err != nil {
+		started, err := startPod(c, fmt.Sprintf("pod-%d-%d", pods, n))
+		if containers = append(containers, started...); err != nil {
 			return u, err
 		}
 	}

@@ -14,9 +14,9 @@ import (
 // render writes the section of docs/benchmarks.md.
 func render(where document.Place, o options, results []result) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Shim\n\n`go run ./e2e/bench/shim` on commit %s; %d cores (%s),\nLinux %s, load %s before it began. All use the same %s; "+
-		"the program takes\ncontainerd's part, so the times are those of the shim and of the runtime. Medians of %d containers, the contenders in turn.\nThe mount option favordynmods of cgroups is off but where it is named; muster's service sets it.\n\n",
-		where.Commit, where.Cores, where.Model, where.Kernel, where.Load, o.runtime, o.rounds)
+	fmt.Fprintf(&b, "## Shim\n\n%s\nAll use the same %s; "+
+		"the program takes\ncontainerd's part, so the times are those of the shim and of the runtime. Medians of %d, and of 3 for many pods at once.\nThe mount option favordynmods of cgroups is off but where it is named; muster's service sets it.\n\n",
+		where.Measured("go run ./e2e/bench/shim"), o.runtime, o.rounds)
 	head := []string{"milliseconds"}
 	for _, r := range results {
 		head = append(head, r.name)
@@ -32,7 +32,9 @@ func render(where document.Place, o options, results []result) []byte {
 			return ms(document.Median(r.favored[phaseCreate]) + document.Median(r.favored[phaseStart]))
 		})...)
 		row(cells("exec of `true`, favordynmods", results, func(r result) string { return ms(document.Median(r.favored[phaseExec])) })...)
-		row(cells("a whole life of `true`, 8 at a time", results, func(r result) string { return ms(document.Median(r.whole)) })...)
+		for _, pods := range []int{1, burst} {
+			row(cells(startTitle(pods), results, func(r result) string { return ms(document.Median(r.starts[pods])) })...)
+		}
 	})
 	head[0] = "output"
 	table(&b, head, func(row func(...string)) {
@@ -56,6 +58,22 @@ func render(where document.Place, o options, results []result) []byte {
 	})
 	b.WriteString("Memory is the proportional set size and what the kernel has for the processes (stacks, page tables).\n")
 	return b.Bytes()
+}
+
+func startTitle(pods int) string { return fmt.Sprintf("pods until they run, %d at once", pods) }
+
+func headlines(ours, theirs result) (all []document.Headline) {
+	add := func(what string, of func(result) float64) {
+		all = append(all, document.Headline{What: what, Peer: "runc's shim", Ratio: of(ours) / of(theirs)})
+	}
+	for _, pods := range []int{1, burst} {
+		add(startTitle(pods), func(r result) float64 { return document.Median(r.starts[pods]).Seconds() })
+	}
+	add("exec", func(r result) float64 { return document.Median(r.phases[phaseExec]).Seconds() })
+	if last := len(ours.memory) - 1; last >= 0 {
+		add(fmt.Sprintf("shim's memory for %d pods", ours.memory[last].pods), func(r result) float64 { return r.memory[last].perPod() })
+	}
+	return all
 }
 
 func cells(name string, results []result, value func(result) string) []string {
