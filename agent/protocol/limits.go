@@ -3,7 +3,6 @@
 package protocol
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -81,24 +80,17 @@ func (p *pulse) Read(b []byte) (int, error) {
 func (p *pulse) silence() time.Duration { return time.Since(p.begun) - time.Duration(p.last.Load()) }
 
 // watch ends the session when the other side has been silent for too long.
-func (s *Session) watch(ctx context.Context) {
-	tick := time.NewTicker(s.quiet)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.Done():
-			return
-		case <-tick.C:
-		}
+func (s *Session) watch() {
+	time.AfterFunc(s.quiet, func() {
 		switch silence := s.pulse.silence(); {
+		case s.mux.IsClosed():
 		case silence >= s.lost:
 			s.silent.Store(&SilentError{s.lost})
-			go s.mux.Close() // waits for a read that may never end
-			return
-		case silence >= s.quiet:
-			go func() { _, _ = s.mux.Ping() }() // pulse records the answer
+			_ = s.mux.Close() // returns no error
+		default:
+			if s.watch(); silence >= s.quiet {
+				_, _ = s.mux.Ping() // pulse records the answer
+			}
 		}
-	}
+	})
 }

@@ -64,7 +64,7 @@ func (s *Session) Serve(ctx context.Context, h Handler) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { s.mux.Close() })
 	defer stop()
-	calls.Go(func() { s.watch(ctx) })
+	s.watch()
 	room := make(chan struct{}, maxCalls)
 	for {
 		stream, err := s.mux.AcceptStream()

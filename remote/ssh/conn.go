@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/remote"
@@ -85,32 +86,23 @@ func (c *Conn) lose(err error) {
 
 // keepAwake sends keepalives on an idle connection. Any data from the machine
 // counts as an answer, so that a slow link with much traffic is not considered
-// dead.
-func (c *Conn) keepAwake() {
-	every := c.options.KeepAlive
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	asking := make(chan struct{}, 1)
-	for {
-		select {
-		case <-c.life.Done():
+// dead. Between two of them it has no goroutine, whose stack each host would cost.
+func (c *Conn) keepAwake(asking *atomic.Bool) {
+	time.AfterFunc(c.options.KeepAlive, func() {
+		if c.life.Err() != nil {
 			return
-		case <-tick.C:
 		}
-		if silence := c.main.link.silence(); silence > 2*every {
+		if silence := c.main.link.silence(); silence > 2*c.options.KeepAlive {
 			c.lose(fmt.Errorf("nothing received for %s", silence.Round(time.Millisecond)))
 			return
 		}
-		select {
-		case asking <- struct{}{}:
-			go func() {
-				defer func() { <-asking }()
-				// A refusal is an answer too: OpenSSH does not know this request.
-				_, _, _ = c.main.client.SendRequest("keepalive@openssh.com", true, nil)
-			}()
-		default: // the last keepalive is not answered yet
+		c.keepAwake(asking)
+		if asking.CompareAndSwap(false, true) {
+			defer asking.Store(false)
+			// A refusal is an answer too: OpenSSH does not know this request.
+			_, _, _ = c.main.client.SendRequest("keepalive@openssh.com", true, nil)
 		}
-	}
+	})
 }
 
 // DialContext opens a stream from the host to an address: network is "tcp" with

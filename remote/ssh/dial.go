@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -49,7 +50,7 @@ func connect(ctx context.Context, hops []hop, o Options) (c *Conn, err error) {
 		if t, err = c.enter(ctx); err == nil {
 			c.main, c.transports = t, []*transport{t}
 			go c.watch()
-			go c.keepAwake()
+			c.keepAwake(new(atomic.Bool))
 			return c, nil
 		}
 		lost := c.via != nil && c.via.conn.life.Err() != nil && ctx.Err() == nil

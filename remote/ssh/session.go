@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	xssh "golang.org/x/crypto/ssh"
@@ -123,19 +124,14 @@ func (c *Conn) startWatched(ctx context.Context, cmd remote.Cmd, sudo []string, 
 	if watch != nil && terminal {
 		ch.stdout = io.TeeReader(ch.stdout, watch)
 	}
-	errDone := make(chan struct{})
 	go func() {
-		defer close(errDone)
+		stderr := ch.stderr
 		if watch != nil && !terminal {
-			s.stderr.follow(watch.skip(ch.stderr))
-			return
+			stderr = watch.skip(stderr)
 		}
-		s.stderr.follow(ch.stderr)
-	}()
-	go func() {
+		s.stderr.follow(stderr) // to its end, so that an error can quote all of it
 		err := ch.Wait()
 		c.leave(ch.on)
-		<-errDone // so that an error can quote all of it
 		<-s.begun
 		s.finish(s.explain(err))
 	}()
@@ -150,12 +146,29 @@ func (c *Conn) startWatched(ctx context.Context, cmd remote.Cmd, sudo []string, 
 // feed copies written data to the command. The pipe between them lets a blocked
 // write return when the context ends, which the library's cannot.
 func (s *Session) feed(to io.WriteCloser) {
-	_, err := s.stdin.WriteTo(to)
+	_, err := s.stdin.WriteTo(smallPackets{to})
 	if err != nil {
 		s.stdin.fail(fmt.Errorf("write to %s on %s: it no longer reads: %w", s.cmd, s.conn.Address(), err))
 		return
 	}
 	_ = to.Close() // end of input; fails if the session has ended
+}
+
+// smallPackets splits anything but the writes of an upload: the library keeps two buffers of the size of a
+// connection's largest packet.
+type smallPackets struct{ io.Writer }
+
+func (w smallPackets) Write(b []byte) (n int, err error) {
+	if len(b) >= 32<<10 {
+		return w.Writer.Write(b)
+	}
+	for packet := range slices.Chunk(b, 4000) { // with its headers in 4 KiB
+		m, err := w.Writer.Write(packet)
+		if n += m; err != nil {
+			return n, err
+		}
+	}
+	return n, nil
 }
 
 // drain copies the command's output to the reader, without what the login shell
