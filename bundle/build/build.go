@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/download"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -41,7 +42,12 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 		return nil, err
 	}
 	if o.From != "" {
-		if recipes, err = useReleases(recipes, o.From, o.Checksums); err != nil {
+		origin, err := download.Parse(o.From)
+		if err != nil {
+			return nil, err
+		}
+		origin.Client = o.Client
+		if recipes, err = useReleases(recipes, origin, o.Checksums); err != nil {
 			return nil, err
 		}
 	}

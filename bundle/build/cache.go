@@ -11,11 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/filelock"
 )
 
 // cache stores finished artifacts in separate directories:
@@ -100,37 +99,8 @@ func (c cache) prune(name string) error {
 	return nil
 }
 
-// lockEvery is the interval between attempts to take a lock. flock cannot wait
-// for a lock and a context at once.
-const lockEvery = 200 * time.Millisecond
-
 // lock takes the lock called name until unlock is called. waiting is called once
 // if another process holds it.
 func (c cache) lock(ctx context.Context, name string, waiting func()) (unlock func(), err error) {
-	dir := filepath.Join(c.dir, "locks")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", name, err)
-	}
-	file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, fmt.Errorf("lock %s: %w", name, err)
-	}
-	for first := true; ; first = false {
-		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			// Closing the file unlocks it.
-			return func() { file.Close() }, nil
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			file.Close()
-			return nil, fmt.Errorf("lock %s: %w", file.Name(), err)
-		}
-		if first {
-			waiting()
-		}
-		if !poll.Sleep(ctx, lockEvery) {
-			file.Close()
-			return nil, fmt.Errorf("wait for the lock %s: %w", file.Name(), context.Cause(ctx))
-		}
-	}
+	return filelock.Lock(ctx, filepath.Join(c.dir, "locks", name), waiting)
 }

@@ -18,12 +18,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/muster-project/muster/internal/download"
 )
 
 // fetch downloads release files instead of building. A file is only used when it
 // has the checksum that its project publishes.
 type fetch struct {
-	origin    origin
+	origin    download.Origin
 	release   release
 	checksums []byte // of all files, by their paths; nil: each has a file of its own beside it
 }
@@ -31,18 +33,14 @@ type fetch struct {
 // useReleases switches all recipes whose projects publish release files to those;
 // the others are still built. checksums is a file with the SHA256 of each release
 // file, in case their server is not trusted.
-func useReleases(recipes []recipe, from, checksums string) ([]recipe, error) {
-	o, err := parseOrigin(from)
-	if err != nil {
-		return nil, err
-	}
+func useReleases(recipes []recipe, o download.Origin, checksums string) (_ []recipe, err error) {
 	var sums []byte
 	if checksums != "" {
 		if sums, err = os.ReadFile(checksums); err != nil {
 			return nil, fmt.Errorf("checksums of the release files: %w", err)
 		}
-	} else if o.canBeChanged() {
-		return nil, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.url.Host)
+	} else if o.Insecure() {
+		return nil, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
 	}
 	recipes = slices.Clone(recipes)
 	for i, r := range recipes {
@@ -59,37 +57,28 @@ func useReleases(recipes []recipe, from, checksums string) ([]recipe, error) {
 func (f fetch) tools() []tool              { return nil }
 func (f fetch) toolchain(*workshop) string { return "" }
 
-// checksumLimit bounds what is read as a checksum file; the largest known has
-// 5 kB.
-const checksumLimit = 1 << 20
-
 // checksum returns the SHA256 of a file: the pinned one, or that which its
 // project gives it.
-func (f fetch) checksum(ctx context.Context, w *workshop, file releaseFile) (string, error) {
+func (f fetch) checksum(ctx context.Context, file releaseFile) (string, error) {
 	if f.checksums != nil {
-		return parseChecksum(f.checksums, path.Base(file.path))
+		return download.Checksum(f.checksums, file.path)
 	}
-	r, _, err := f.origin.open(ctx, w.client, file.checksum, 0)
+	raw, err := f.origin.Read(ctx, file.checksum)
 	if err != nil {
 		return "", fmt.Errorf("%w: without a checksum %s is not used", err, file.path)
 	}
-	defer r.Close()
-	raw, err := io.ReadAll(io.LimitReader(r, checksumLimit))
+	sum, err := download.Checksum(raw, file.path)
 	if err != nil {
-		return "", fmt.Errorf("fetch %s: %w", f.origin.name(file.checksum), err)
-	}
-	sum, err := parseChecksum(raw, path.Base(file.path))
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", f.origin.name(file.checksum), err)
+		return "", fmt.Errorf("%s: %w", f.origin.Name(file.checksum), err)
 	}
 	return sum, nil
 }
 
 // inputs returns the checksums, which identify the files.
-func (f fetch) inputs(ctx context.Context, w *workshop) (string, error) {
+func (f fetch) inputs(ctx context.Context, _ *workshop) (string, error) {
 	var all []string
 	for _, file := range f.release.files {
-		sum, err := f.checksum(ctx, w, file)
+		sum, err := f.checksum(ctx, file)
 		if err != nil {
 			return "", err
 		}
@@ -108,7 +97,7 @@ func (f fetch) make(ctx context.Context, w *workshop, dir string) error {
 }
 
 func (f fetch) makeFile(ctx context.Context, w *workshop, dir string, file releaseFile) error {
-	sum, err := f.checksum(ctx, w, file)
+	sum, err := f.checksum(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -127,7 +116,7 @@ func (f fetch) makeFile(ctx context.Context, w *workshop, dir string, file relea
 		err = extract(got, dir, file.members)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", f.origin.name(file.path), err)
+		return fmt.Errorf("%s: %w", f.origin.Name(file.path), err)
 	}
 	return nil
 }
@@ -144,56 +133,7 @@ func (f fetch) download(ctx context.Context, w *workshop, file releaseFile, sum 
 	if got, err := hashOf(ctx, whole); err == nil && got == sum {
 		return whole, nil
 	}
-	if err := os.MkdirAll(filepath.Dir(whole), 0o755); err != nil {
-		return "", fmt.Errorf("create the directory for downloads: %w", err)
-	}
-	part := whole + ".part"
-	if err := f.fill(ctx, w, file, part); err != nil {
-		return "", err
-	}
-	got, err := hashOf(ctx, part)
-	if err != nil {
-		return "", fmt.Errorf("download %s: %w", file.path, err)
-	}
-	if got != sum {
-		return "", errors.Join(
-			fmt.Errorf("%s has the SHA256 %s, and its project says %s: refused; it was truncated or changed on the way; run the command again", f.origin.name(file.path), got, sum),
-			os.Remove(part))
-	}
-	if err := os.Rename(part, whole); err != nil {
-		return "", fmt.Errorf("download %s: %w", file.path, err)
-	}
-	return whole, nil
-}
-
-// fill downloads what part lacks of the file.
-func (f fetch) fill(ctx context.Context, w *workshop, file releaseFile, part string) error {
-	var have int64
-	if info, err := os.Stat(part); err == nil {
-		have = info.Size()
-	}
-	r, at, err := f.origin.open(ctx, w.client, file.path, have)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	out, err := os.OpenFile(part, os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		return fmt.Errorf("download %s: %w", file.path, err)
-	}
-	defer out.Close()
-	if err := errors.Join(out.Truncate(at), seek(out, at)); err != nil {
-		return fmt.Errorf("download %s: %w", file.path, err)
-	}
-	if _, err := io.Copy(out, contextReader{ctx, r}); err != nil {
-		return fmt.Errorf("fetch %s: %w; run the command again to continue", f.origin.name(file.path), err)
-	}
-	return out.Close()
-}
-
-func seek(f *os.File, to int64) error {
-	_, err := f.Seek(to, io.SeekStart)
-	return err
+	return whole, f.origin.Save(ctx, file.path, sum, whole)
 }
 
 func copyFile(from, to string) error {
@@ -270,7 +210,7 @@ func removeDownloads(ctx context.Context, w *workshop) error {
 		return fmt.Errorf("remove downloads: %w", err)
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".part") && !old(e) {
+		if strings.HasSuffix(e.Name(), download.PartSuffix) && !old(e) {
 			continue
 		}
 		unlock, err := cache{w.cache}.lock(ctx, "download-"+e.Name(), func() {})

@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -279,28 +278,6 @@ func TestFromEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestParseOrigin(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "file")
-	if err := os.WriteFile(file, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	for from, want := range map[string]string{
-		dir:                                "",
-		"https://mirror.example/k8s":       "",
-		filepath.Join(dir, "none"):         "no such file",
-		file:                               "is no directory",
-		"ftp://mirror.example/":            "want a directory, or a URL with http or https",
-		"http:///path":                     "and a host",
-		"ftp://me:secret@mirror.example/x": "me:xxxxx@",
-	} {
-		_, err := parseOrigin(from)
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: error %v, want %q", from, err, want)
-		}
-	}
-}
-
 // Passwords in a URL stay out of error messages.
 func TestFromHidesPasswords(t *testing.T) {
 	y := newYard(t)
@@ -310,43 +287,6 @@ func TestFromHidesPasswords(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-}
-
-func TestParseChecksum(t *testing.T) {
-	a, b := sha([]byte("a")), sha([]byte("b"))
-	for _, c := range []struct{ text, want string }{
-		{a, a},
-		{a + "\n", a},
-		{strings.ToUpper(a), a},
-		{a + "  tool", a},
-		{a + " *tool\n", a},
-		{a + "  ./release/tool\r\n", a},
-		{b + "  other\n\n" + a + "  tool\n", a},
-		{"# comment of many words\n" + a + "  tool", a},
-		{a + "  tool\n" + a + "  tool\n", a},
-		{"", ""},
-		{b + "  other", ""},
-		{a[1:], ""},
-		{a + "0", ""},
-		{a + "  tool\n" + b + "  tool", ""},
-		{strings.Repeat("x", 1<<17), ""},
-	} {
-		got, err := parseChecksum([]byte(c.text), "tool")
-		if got != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%.80q: got %q, %v", c.text, got, err)
-		}
-	}
-}
-
-func FuzzParseChecksum(f *testing.F) {
-	f.Add([]byte(sha(nil)), "tool")
-	f.Add([]byte(sha(nil)+"  tool\n"), "tool")
-	f.Fuzz(func(t *testing.T, raw []byte, name string) {
-		sum, err := parseChecksum(raw, path.Base(name))
-		if err == nil && (len(sum) != 64 || !strings.Contains(strings.ToLower(string(raw)), sum)) {
-			t.Errorf("%q: made up %q", raw, sum)
-		}
-	})
 }
 
 // With plain http the files and their checksums could be changed on their way.

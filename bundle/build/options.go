@@ -52,8 +52,7 @@ type Options struct {
 	// Checksums is a file with the SHA256 of each release file, as sha256sum
 	// writes it; without one the checksums are taken from where the files are.
 	Checksums string
-	// Client fetches release files. Nil: a client that gives up on a server
-	// that does not begin to answer.
+	// Client fetches release files. Nil: a client that refuses redirects from https to http.
 	Client *http.Client
 	// GoCache is the Go build cache. Empty: the user's own.
 	GoCache string
@@ -82,10 +81,6 @@ type Event struct {
 	Size, BlobSize    int64         // bytes; with Made and Cached
 	Reason            string
 }
-
-// answerWithin is how long a server of release files may take to begin its
-// answer. There is no limit for the answer itself.
-const answerWithin = 30 * time.Second
 
 // OutVariable is the environment variable that replaces the default directory of bundles.
 const OutVariable = "MUSTER_BUNDLE"
@@ -161,11 +156,6 @@ func (o Options) withDefaults() (Options, error) {
 			return o, fmt.Errorf("architecture %q: there are %s", arch, strings.Join(bundle.Architectures(), " and "))
 		}
 	}
-	if o.Client == nil {
-		transport := http.DefaultTransport.(*http.Transport).Clone()
-		transport.ResponseHeaderTimeout = answerWithin
-		o.Client = &http.Client{Transport: transport, CheckRedirect: stayEncrypted}
-	}
 	if o.Progress == nil {
 		o.Progress = func(Event) {}
 	}
@@ -183,17 +173,6 @@ func (o Options) checkVersion() error {
 	case o.From == "":
 		return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, docs/bundle.md)",
 			o.Kubernetes, near.Version, near.Minor())
-	}
-	return nil
-}
-
-// stayEncrypted refuses redirects from https to http.
-func stayEncrypted(r *http.Request, via []*http.Request) error {
-	if r.URL.Scheme == "http" && via[len(via)-1].URL.Scheme == "https" {
-		return fmt.Errorf("the server redirects from https to http://%s", r.URL.Host)
-	}
-	if len(via) >= 10 {
-		return errors.New("more than 10 redirects")
 	}
 	return nil
 }

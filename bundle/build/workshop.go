@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +23,6 @@ type workshop struct {
 	source  string // root of muster's source tree
 	cache   string
 	goCache string
-	client  *http.Client
 
 	goVersion string // such as go1.26.8
 	ccVersion string // first line of `gcc --version`; empty without gcc
@@ -35,9 +33,9 @@ type workshop struct {
 
 func newWorkshop(ctx context.Context, o Options) (*workshop, error) {
 	if runtime.GOOS != "linux" { // some programs need gcc and a C library for Linux
-		return nil, errors.New("bundles can be built on Linux only: build it there, write it to a file with `muster bundle pack`, and copy that; or download the file of a release")
+		return nil, errors.New("bundles can be built on Linux only: build it there, and copy the file of `muster bundle pack`; or use a release of muster, which downloads its bundle")
 	}
-	w := &workshop{source: o.Source, cache: o.Cache, goCache: o.GoCache, client: o.Client}
+	w := &workshop{source: o.Source, cache: o.Cache, goCache: o.GoCache}
 	// Which tools are needed depends on what is in the cache.
 	if _, err := exec.LookPath("go"); err == nil {
 		version, err := w.output(ctx, w.goEnv(false), w.source, "go", "env", "GOVERSION")
