@@ -65,6 +65,7 @@ test: tools unit e2e ## unit tests, real kernel, the life of a cluster on virtua
 .PHONY: unit
 unit: tools oracle apidiff ## tests that need no machine
 	$(GO) vet -tags $(TAGS) ./...
+	$(GO) vet -tags vm ./e2e/scenarios
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/muster
 	$(GOTEST) --packages ./...
 
@@ -207,6 +208,7 @@ arm64: tools ## programs for hosts with arm64, started in an emulator
 	$(GO) test -tags qemu -count 1 -timeout 30m -v -run ProgramsForARM64 ./bundle/build
 
 .PHONY: release
+release reproducible: PACKAGES_FOR = arm64
 release: tools ## what users download, in dist/; VERSION=0.1.0 sets the version
 	release/build.sh dist
 

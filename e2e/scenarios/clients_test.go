@@ -52,16 +52,6 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// client runs a program, which must succeed, and returns what it printed.
-func (u *user) client(t *testing.T, program string, args ...string) string {
-	t.Helper()
-	r := u.run(t, program, "", args...)
-	if r.code != 0 {
-		t.Fatalf("%s %s: %s", program, strings.Join(args, " "), r)
-	}
-	return r.stdout
-}
-
 // clientVersions compares the version that each program prints with the bundle's. The linker
 // ignores a variable that a new release has renamed.
 func (u *user) clientVersions(t *testing.T, dir string) {

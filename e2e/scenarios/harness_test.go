@@ -187,14 +187,20 @@ func (u *user) muster(t *testing.T, args ...string) result {
 	return r
 }
 
+// client runs a program, which must succeed, and returns what it printed.
+func (u *user) client(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	r := u.run(t, program, "", args...)
+	if r.code != 0 {
+		t.Fatalf("%s %s: %s", program, strings.Join(args, " "), r)
+	}
+	return r.stdout
+}
+
 // kubectl runs kubectl, which must succeed, and returns what it printed.
 func (u *user) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	r := u.run(t, "kubectl", "", args...)
-	if r.code != 0 {
-		t.Fatalf("kubectl %s: %s", strings.Join(args, " "), r)
-	}
-	return strings.TrimSpace(r.stdout)
+	return strings.TrimSpace(u.client(t, "kubectl", args...))
 }
 
 // on runs a shell command on a machine as root, apart from everything that muster does.
