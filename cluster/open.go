@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/bundle"
@@ -26,6 +27,8 @@ type Options struct {
 	// that was downloaded or built.
 	Bundle string
 	Need   Need
+	// GetBundle is called if the bundle for a version of Kubernetes is missing, and may store it in a default place. It may be nil.
+	GetBundle func(kubernetes string, inv inventory.Inventory) error
 	// DryRun takes no lock, and ends a workflow before its first change.
 	DryRun bool
 	// Guest is DryRun, and does not even upload muster-node.
@@ -109,7 +112,11 @@ func (c *Cluster) closePool() error {
 }
 
 func (c *Cluster) finder() bundles.Finder {
-	return bundles.Finder{Path: c.Options.Bundle, Kubernetes: c.Inventory.Kubernetes, Keys: c.Inventory.BundleKeys}
+	f := bundles.Finder{Path: c.Options.Bundle, Kubernetes: c.Inventory.Kubernetes, Keys: c.Inventory.BundleKeys}
+	if get := c.Options.GetBundle; get != nil {
+		f.Get = func(kubernetes string) error { return get(kubernetes, c.Inventory) }
+	}
+	return f
 }
 
 // openBundle uses the bundle of the inventory. A cluster with a retired version can be read without one.
@@ -126,6 +133,9 @@ func (c *Cluster) openBundle(need Need) (err error) {
 	}
 	if err == nil {
 		c.use(c.finder().OfThisRelease(b))
+		if !c.Options.Guest {
+			c.note(strings.Join(bundles.LostPatches(c.Pool.Bundle), "\n"))
+		}
 	}
 	if !bundles.Missing(err) || !kubernetes.Retired(c.Inventory.Kubernetes) {
 		return err

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,14 +30,14 @@ func Build(ctx context.Context, o Options) (*bundle.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Source, err = o.source(ctx); err != nil {
+		return nil, err
+	}
 	return buildAll(ctx, o, forArchitectures(catalogue(o.Kubernetes)))
 }
 
 // buildAll is Build with another catalogue.
 func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, error) {
-	if info, err := os.Stat(o.Out); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file: name a directory with --out, and write that to a file with `muster bundle pack`", o.Out)
-	}
 	recipes, err := selectRecipes(all, o)
 	if err != nil {
 		return nil, err
@@ -56,6 +57,15 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 		return nil, err
 	}
 	b := builder{options: o, workshop: w, cache: cache{o.Cache}}
+	return b.write(ctx, recipes, func() ([]bundle.Artifact, error) { return b.keep(all, recipes) })
+}
+
+// write writes a bundle with the artifacts of the recipes and those of keep, which it calls under the bundle's lock.
+func (b builder) write(ctx context.Context, recipes []recipe, keep func() ([]bundle.Artifact, error)) (*bundle.Bundle, error) {
+	o := b.options
+	if info, err := os.Stat(o.Out); err == nil && !info.IsDir() {
+		return nil, fmt.Errorf("%s is a file: name a directory with --out, and write that to a file with `muster bundle pack`", o.Out)
+	}
 	unlock, err := b.cache.lock(ctx, lockName(o.Out), func() {
 		o.Progress(Event{Stage: Waiting, Reason: "another process builds the bundle " + o.Out})
 	})
@@ -63,11 +73,11 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 		return nil, err
 	}
 	defer unlock()
-	kept, err := b.keep(all, recipes)
+	jobs, err := b.prepare(ctx, recipes)
 	if err != nil {
 		return nil, err
 	}
-	jobs, err := b.prepare(ctx, recipes)
+	kept, err := keep()
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +88,7 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 		}
 		kept = append(kept, a)
 	}
-	if err := errors.Join(bundle.Write(o.Out, kept), removeDownloads(ctx, w)); err != nil {
+	if err := errors.Join(bundle.Write(o.Out, kept), removeDownloads(ctx, b.workshop)); err != nil {
 		return nil, err
 	}
 	return bundle.Open(o.Out)
@@ -185,7 +195,7 @@ func (b builder) copyOut(ctx context.Context, j job, a bundle.Artifact) error {
 	for _, f := range a.Files {
 		from := filepath.Join(b.cache.entry(j.recipe.name, j.key), f.Blob)
 		to := filepath.Join(b.options.Out, "blobs", "sha256", f.Blob)
-		if err := copyBlob(ctx, from, to, f.Blob); err != nil {
+		if err := copyBlob(ctx, func() (io.ReadCloser, error) { return os.Open(from) }, to, f.Blob); err != nil {
 			return fmt.Errorf("%s: %w", a.Name, err)
 		}
 	}

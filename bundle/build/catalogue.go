@@ -107,7 +107,7 @@ func runc() recipe {
 	return recipe{
 		name: "runc", version: runcVersion, group: bundle.Core, license: "Apache-2.0 AND " + staticLicenses,
 		module:  "github.com/opencontainers/runc@v" + runcVersion,
-		release: runcRelease(),
+		release: runcRelease("runc/v" + runcVersion + "/"),
 		makers: []maker{goBuild{
 			dir:      "bundle/modules/runc",
 			programs: []program{{"runc", "github.com/opencontainers/runc"}},

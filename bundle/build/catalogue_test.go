@@ -22,7 +22,7 @@ const tree = "../.."
 // recipesOfAll has the catalogue of every release of Kubernetes.
 func recipesOfAll() []recipe {
 	var all []recipe
-	for _, r := range kubernetes.Releases() {
+	for _, r := range slices.Concat(kubernetes.Releases(), formerReleases()) {
 		all = append(all, catalogue(r.Version)...)
 	}
 	return all

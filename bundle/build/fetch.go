@@ -30,6 +30,9 @@ type fetch struct {
 	checksums []byte // of all files, by their paths; nil: each has a file of its own beside it
 }
 
+// releasedPrefix begins the origin of an artifact that was downloaded.
+const releasedPrefix = "release of "
+
 // useReleases switches all recipes whose projects publish release files to those;
 // the others are still built. checksums is a file with the SHA256 of each release
 // file, in case their server is not trusted.
@@ -48,7 +51,7 @@ func useReleases(recipes []recipe, o download.Origin, checksums string) (_ []rec
 			continue
 		}
 		recipes[i].makers = []maker{fetch{origin: o, release: *r.release, checksums: sums}}
-		recipes[i].module = "release of " + r.module
+		recipes[i].module = releasedPrefix + r.module
 		recipes[i].license = cmp.Or(r.release.license, r.license)
 	}
 	return recipes, nil

@@ -3,6 +3,7 @@
 package build
 
 import (
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -20,8 +21,8 @@ func kubernetesPrograms(version string) recipe {
 	return recipe{
 		name: "kubernetes", version: version, group: bundle.Core, license: "Apache-2.0",
 		module:  "k8s.io/kubernetes@v" + version,
-		release: kubernetesRelease(version),
-		makers:  []maker{kubernetesBuild(kubernetes.Nearest(version), program{"kubernetes", kubernetesModule})},
+		release: kubernetesRelease("v" + version + "/"),
+		makers:  []maker{kubernetesBuild(sourceOf(version), program{"kubernetes", kubernetesModule})},
 		diskMiB: 5000,
 	}
 }
@@ -38,9 +39,26 @@ func kubernetesBuild(r kubernetes.Release, programs ...program) goBuild {
 			pkg+".gitVersion=v"+r.Version, pkg+".gitMajor="+major, pkg+".gitMinor="+minor, pkg+".gitTreeState=clean",
 			pkg+".gitCommit=", pkg+".buildDate="+r.Date)
 	}
-	return goBuild{
-		dir: "bundle/modules/kubernetes-" + r.Minor(), shared: "bundle/modules/kubernetes", programs: programs, set: set,
+	dir := "bundle/modules/kubernetes-" + r.Minor()
+	if slices.Contains(formerReleases(), r) {
+		dir = "bundle/modules/former/kubernetes-" + r.Version
 	}
+	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set}
+}
+
+// formerReleases are those that an earlier release of muster has built, and that scripts may still name.
+func formerReleases() []kubernetes.Release {
+	return []kubernetes.Release{{Version: "1.35.4", Date: "2026-04-15T18:01:22Z"}}
+}
+
+// sourceOf returns the release with pinned sources that is nearest to a version.
+func sourceOf(version string) kubernetes.Release {
+	for _, r := range formerReleases() {
+		if r.Version == version {
+			return r
+		}
+	}
+	return kubernetes.Nearest(version)
 }
 
 // agnhostVersion is the version that Kubernetes' test/images/agnhost/VERSION has in

@@ -4,9 +4,7 @@ package build
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,7 +21,7 @@ import (
 // Options are the settings of a build.
 type Options struct {
 	// Source is the root of muster's source tree. Empty: the tree that holds
-	// the working directory.
+	// the working directory, or else that of this version from the Go module proxy.
 	Source string
 	// Cache keeps finished artifacts. Empty: muster/bundle in the user's cache
 	// directory.
@@ -125,13 +123,6 @@ func (o Options) withDefaults() (Options, error) {
 		}
 		o.Out = out
 	}
-	if o.Source == "" {
-		source, err := findSource()
-		if err != nil {
-			return o, err
-		}
-		o.Source = source
-	}
 	if len(o.Groups) == 0 {
 		o.Groups = []string{bundle.Core, bundle.Test}
 	}
@@ -166,36 +157,13 @@ func (o Options) withDefaults() (Options, error) {
 func (o Options) checkVersion() error {
 	near := kubernetes.Nearest(o.Kubernetes)
 	switch {
-	case near.Version == o.Kubernetes:
+	case sourceOf(o.Kubernetes).Version == o.Kubernetes:
 		return nil
 	case !kubernetes.Supported(o.Kubernetes):
 		return fmt.Errorf("version %q of Kubernetes: this muster installs %s; the nearest version is %s", o.Kubernetes, kubernetes.Minors(), near.Version)
 	case o.From == "":
-		return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, docs/bundle.md)",
+		return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, or `muster bundle patch kubernetes=%[1]s`)",
 			o.Kubernetes, near.Version, near.Minor())
 	}
 	return nil
-}
-
-// moduleLine begins muster's go.mod, which identifies its source tree.
-const moduleLine = "module github.com/muster-project/muster\n"
-
-// findSource walks up from the working directory to muster's source tree.
-func findSource() (string, error) {
-	start, err := os.Getwd()
-	if err != nil {
-		return "", fmt.Errorf("find muster's source tree: %w", err)
-	}
-	for dir := start; ; dir = filepath.Dir(dir) {
-		raw, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("find muster's source tree: %w", err)
-		}
-		if strings.HasPrefix(string(raw), moduleLine) {
-			return dir, nil
-		}
-		if dir == filepath.Dir(dir) {
-			return "", fmt.Errorf("find muster's source tree: neither %s nor a directory above it is one; run this inside the tree or name it with --source, since artifacts are built from it", start)
-		}
-	}
 }

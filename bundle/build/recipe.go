@@ -32,6 +32,7 @@ type recipe struct {
 	image         *image   // nil: the makers' files are the artifact
 	release       *release // how its project publishes it; nil: not as files
 	own           bool     // built from muster's tree: changes often, so it is compressed quickly
+	patch         bool     // downloaded while a user waits, so it is compressed quickly too
 	diskMiB       int64    // maximum disk space of its build, including Go's build cache
 }
 
@@ -70,7 +71,7 @@ func (r recipe) ref() string {
 // sent to every host is worth 11 seconds; what is built after each edit is not.
 // A window above 8 MB saves one percent and costs every host memory.
 func (r recipe) level() zstd.EncoderLevel {
-	if r.own {
+	if r.own || r.patch {
 		return zstd.SpeedBetterCompression
 	}
 	return zstd.SpeedBestCompression

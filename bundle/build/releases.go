@@ -24,11 +24,11 @@ type releaseFile struct {
 
 func baseName(p string) string { return path.Base(p) }
 
-// kubernetesRelease has the layout of Kubernetes' release server.
-func kubernetesRelease(version string) *release {
+// kubernetesRelease has the layout of Kubernetes' release server, below the directory of a version.
+func kubernetesRelease(dir string) *release {
 	var r release
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"} {
-		p := "v" + version + "/bin/linux/" + runtime.GOARCH + "/" + name
+		p := dir + "bin/linux/" + runtime.GOARCH + "/" + name
 		r.files = append(r.files, releaseFile{path: p, checksum: p + ".sha256", program: name})
 	}
 	return &r
@@ -44,8 +44,8 @@ func containerdRelease(member string) *release {
 	return archived(p, p+".sha256sum", map[string]string{member: baseName(member)})
 }
 
-func runcRelease() *release {
-	dir := "runc/v" + runcVersion + "/"
+// runcRelease has the files of a directory, which ends with a slash.
+func runcRelease(dir string) *release {
 	return &release{files: []releaseFile{{path: dir + "runc." + runtime.GOARCH, checksum: dir + "runc.sha256sum", program: "runc"}}}
 }
 

@@ -28,6 +28,9 @@ func CheckReproducible(ctx context.Context, o Options, names []string) ([]Repeat
 	if err != nil {
 		return nil, err
 	}
+	if o.Source, err = o.source(ctx); err != nil {
+		return nil, err
+	}
 	return checkAll(ctx, o, names, forArchitectures(catalogue(o.Kubernetes)))
 }
 

@@ -72,15 +72,15 @@ func packTo(ctx context.Context, path, dir string, level zstd.EncoderLevel) (bun
 	return f, blob.Commit(filepath.Join(dir, f.Blob), 0o644)
 }
 
-// copyBlob copies a blob from the cache into a bundle, unless the bundle has an
+// copyBlob copies a blob into a bundle, unless the bundle has an
 // intact one.
-func copyBlob(ctx context.Context, from, to, hash string) error {
+func copyBlob(ctx context.Context, open func() (io.ReadCloser, error), to, hash string) error {
 	if got, err := hashOf(ctx, to); err == nil && got == hash {
 		return nil
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("check blob %s: %w", to, err)
 	}
-	in, err := os.Open(from)
+	in, err := open()
 	if err != nil {
 		return fmt.Errorf("copy blob: %w", err)
 	}
@@ -92,10 +92,10 @@ func copyBlob(ctx context.Context, from, to, hash string) error {
 	defer out.Discard()
 	h := sha256.New()
 	if _, err := io.Copy(io.MultiWriter(out, h), contextReader{ctx, in}); err != nil {
-		return fmt.Errorf("copy blob %s: %w", from, err)
+		return fmt.Errorf("copy blob %s: %w", hash, err)
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); got != hash {
-		return fmt.Errorf("copy blob %s: %w: its sha256 is %s", from, errDamaged, got)
+		return fmt.Errorf("copy blob %s: %w: its sha256 is %s", hash, errDamaged, got)
 	}
 	return out.Commit(to, 0o644)
 }

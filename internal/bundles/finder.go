@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/internal/errtree"
@@ -22,6 +24,8 @@ type Finder struct {
 	Path       string // that the user has named; see Open
 	Kubernetes string
 	Keys       []string // of which one must have signed each bundle, if there are any
+	// Get stores the bundle of this release for one of kubernetes.Releases, if it can. It may be nil.
+	Get func(kubernetes string) error
 }
 
 func (f Finder) signed(b *bundle.Bundle, err error) (*bundle.Bundle, error) {
@@ -29,6 +33,17 @@ func (f Finder) signed(b *bundle.Bundle, err error) (*bundle.Bundle, error) {
 		err = b.CheckSignature(f.Keys)
 	}
 	return b, err
+}
+
+// Open opens the bundle that is named or stored, and gets a missing one.
+func (f Finder) Open() (*bundle.Bundle, error) {
+	b, err := Open(f.Path, f.Kubernetes)
+	if Missing(err) && f.Get != nil && kubernetes.Nearest(f.Kubernetes).Version == f.Kubernetes {
+		if err = f.Get(f.Kubernetes); err == nil {
+			b, err = openStored(f.Kubernetes)
+		}
+	}
+	return f.signed(b, err)
 }
 
 // Missing reports whether an error means that no bundle has the version of Kubernetes.
@@ -40,7 +55,7 @@ func Missing(err error) bool {
 // programs are those of the bundle for the original one, if there is such a bundle. --bundle and
 // $MUSTER_BUNDLE may name either of the two.
 func (f Finder) Exact(original string) (*bundle.Bundle, error) {
-	b, err := f.signed(Open(f.Path, f.Kubernetes))
+	b, err := f.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +95,7 @@ func (e *otherVersionError) Error() string {
 // Any opens a bundle for a command that only reads from hosts, which needs nothing but
 // muster-node: that for the inventory or, if there is none, the one of another version that is named.
 func (f Finder) Any() (*bundle.Bundle, error) {
-	b, err := f.signed(Open(f.Path, f.Kubernetes))
+	b, err := f.Open()
 	if err != nil || b.Kubernetes() == f.Kubernetes {
 		return b, err
 	}
@@ -93,11 +108,8 @@ func (f Finder) Any() (*bundle.Bundle, error) {
 // Own returns a bundle of this release with any version of Kubernetes, or nil if there is none.
 func (f Finder) Own() *bundle.Bundle {
 	paths := []string{f.Path, os.Getenv(build.OutVariable)}
-	built, noCache := build.Bundles()
 	for _, r := range kubernetes.Releases() {
-		if paths = append(paths, downloaded(r.Version)); noCache == nil {
-			paths = append(paths, filepath.Join(built, r.Version))
-		}
+		paths = append(paths, places(r.Version)...)
 	}
 	for _, path := range paths {
 		if path == "" {
@@ -117,7 +129,14 @@ func (f Finder) OfThisRelease(b *bundle.Bundle) (_ *bundle.Bundle, note string) 
 		return b, ""
 	}
 	note = fmt.Sprintf("The bundle %s is of muster %s", b.Dir(), b.Release())
-	if own := f.Own(); own != nil {
+	own := f.Own()
+	if own == nil && f.Get != nil {
+		if err := f.Get(kubernetes.Nearest(f.Kubernetes).Version); err != nil {
+			return b, fmt.Sprintf("%s, and may not work alone: %v.", note, err)
+		}
+		own = f.Own()
+	}
+	if own != nil {
 		return own.WithKubernetes(b), note + ": Kubernetes is taken from it, and all other programs from " + own.Dir() + "."
 	}
 	return b, note + fmt.Sprintf(", and may not work alone: put a bundle of %s beside muster, or run `muster bundle build --kubernetes %s`.", version.Version, kubernetes.Nearest(f.Kubernetes).Version)
@@ -132,10 +151,42 @@ func (f Finder) WithEtcd(path string) (_ *bundle.Bundle, note string, _ error) {
 	if err != nil {
 		return nil, "", err
 	}
-	usual, err := f.signed(Open(f.Path, f.Kubernetes))
+	usual, err := f.Open()
 	if err != nil {
 		return nil, "", err
 	}
 	usual, note = f.OfThisRelease(usual)
 	return usual.WithEtcd(former), note, nil
+}
+
+// LostPatches returns a note for each fix of containerd or runc that a stored bundle has, and that b lacks.
+func LostPatches(b *bundle.Bundle) (notes []string) {
+	built, err := build.Bundles()
+	if err != nil {
+		return nil
+	}
+	entries, _ := os.ReadDir(built) // it need not exist
+	for _, e := range entries {
+		other, err := bundle.Open(filepath.Join(built, e.Name()))
+		if err != nil {
+			continue
+		}
+		for _, name := range []string{"containerd", "runc"} {
+			if has, fixed := tagOf(b, name), tagOf(other, name); semver.MajorMinor(has) == semver.MajorMinor(fixed) && semver.Compare(has, fixed) < 0 {
+				notes = append(notes, fmt.Sprintf("The bundle has %s %s, and %s has %s: `muster bundle patch --kubernetes %s %[1]s=%[4]s` adds that fix.",
+					name, has[1:], other.Dir(), fixed[1:], b.Kubernetes()))
+			}
+		}
+	}
+	return notes
+}
+
+// tagOf returns the version of a program with a leading v, or "" if the bundle lacks it.
+func tagOf(b *bundle.Bundle, name string) string {
+	for _, arch := range b.Architectures() {
+		if a, err := b.Lookup(bundle.NameFor(name, arch)); err == nil {
+			return "v" + a.Version
+		}
+	}
+	return ""
 }

@@ -10,10 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/version"
 )
 
 // Open opens the bundle at path. Without a path it is $MUSTER_BUNDLE, or else the stored one of a version of Kubernetes.
@@ -27,38 +29,56 @@ func Open(path, kubernetes string) (*bundle.Bundle, error) {
 // openStored opens the bundle of a Kubernetes version that was downloaded or built. If there is
 // none, the error is a *noBundleError.
 func openStored(kubernetes string) (*bundle.Bundle, error) {
-	if file := downloaded(kubernetes); file != "" {
-		return bundle.Open(file)
-	}
-	bundles, err := build.Bundles()
-	if err != nil {
-		return nil, err
-	}
-	path := filepath.Join(bundles, kubernetes)
-	b, err := bundle.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &noBundleError{path, kubernetes}
-	}
-	return b, err
-}
-
-// downloaded returns the path of the file with the bundle, which users have beside muster or
-// in the working directory; empty if there is none. The one beside muster is of the same
-// release.
-func downloaded(kubernetes string) string {
-	dirs := []string{"."}
-	if program, err := os.Executable(); err == nil {
-		dirs = []string{filepath.Dir(program), "."}
-	}
-	for _, dir := range dirs {
-		for _, architectures := range [][]string{bundle.Architectures(), {"amd64"}, {"arm64"}} {
-			path := filepath.Join(dir, bundle.PackedName(kubernetes, architectures...))
-			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-				return path
-			}
+	for _, path := range places(kubernetes) {
+		if b, err := bundle.Open(path); !errors.Is(err, fs.ErrNotExist) {
+			return b, err
 		}
 	}
-	return ""
+	built, err := build.Bundles()
+	return nil, cmp.Or[error](err, &noBundleError{filepath.Join(built, kubernetes), kubernetes})
+}
+
+// places returns the paths at which the bundle of a Kubernetes version may be, in order of precedence: files
+// beside muster and in the working directory, what the user has built, and what Get has stored.
+func places(kubernetes string) (paths []string) {
+	addFiles := func(dir string) {
+		for _, name := range packedNames(kubernetes) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	if program, err := os.Executable(); err == nil {
+		addFiles(filepath.Dir(program))
+	}
+	addFiles(".")
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		info, err := os.Stat(path) // the working directory may be unreadable
+		return err != nil || !info.Mode().IsRegular()
+	})
+	built, err := build.Bundles()
+	if err != nil {
+		return paths
+	}
+	paths = append(paths, filepath.Join(built, kubernetes))
+	releases := []string{version.Version}
+	others, _ := os.ReadDir(releaseDir(built, "")) // it need not exist
+	for _, e := range others {
+		if e.IsDir() && e.Name() != version.Version {
+			releases = append(releases, e.Name())
+		}
+	}
+	for _, release := range releases {
+		addFiles(releaseDir(built, release))
+		paths = append(paths, filepath.Join(releaseDir(built, release), kubernetes))
+	}
+	return paths
+}
+
+// releaseDir returns the directory beside build.Bundles in which a version of muster stores the bundles that it gets.
+func releaseDir(built, release string) string { return filepath.Join(built, "..", "releases", release) }
+
+// packedNames returns the names that the file of a bundle may have, that for all hosts first.
+func packedNames(kubernetes string) []string {
+	return []string{bundle.PackedName(kubernetes, bundle.Architectures()...), bundle.PackedName(kubernetes, "amd64"), bundle.PackedName(kubernetes, "arm64")}
 }
 
 // noBundleError says how to get a bundle of the version, or of the nearest one.
@@ -71,5 +91,5 @@ func (e *noBundleError) Error() string {
 	if near == e.version {
 		return fmt.Sprintf("%s; take the file from the release that muster is from, or run `muster bundle build --kubernetes %s`", where, e.version)
 	}
-	return fmt.Sprintf("%s; muster does not build this version: use %s (`muster bundle build --kubernetes %[2]s`), or official release files (docs/bundle.md)", where, near)
+	return fmt.Sprintf("%s; `muster bundle patch kubernetes=%s` creates it from official release files, or use %s", where, e.version, near)
 }

@@ -21,7 +21,7 @@ func TestDownloadedBundle(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Chdir(t.TempDir())
 	code, _, errOut := runBundle(t, "list", "--kubernetes", "1.36.3")
-	if code != exit.Error || !strings.Contains(errOut, bundle.PackedName("1.36.3", "amd64")) || !strings.Contains(errOut, "muster bundle build") {
+	if code != exit.Error || !strings.Contains(errOut, bundle.PackedName("1.36.3", "amd64")) || !strings.Contains(errOut, "muster bundle patch kubernetes=1.36.3") {
 		t.Errorf("no bundle: code %d, %s", code, errOut)
 	}
 	code, out, errOut := runBundle(t, "pack", "--bundle", built)

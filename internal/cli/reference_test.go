@@ -5,13 +5,11 @@ package cli
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/internal/cli/console"
 	"github.com/muster-project/muster/internal/golden"
 )
 
@@ -40,6 +38,6 @@ func TestReference(t *testing.T) {
 			walk(c)
 		}
 	}
-	walk(newRootCommand(console.Streams{Out: io.Discard, Err: io.Discard}))
+	walk(Commands())
 	golden.Equal(t, "../../../docs/commands.md", []byte(referenceHead+table.String()+pages.String()))
 }

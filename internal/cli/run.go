@@ -7,12 +7,14 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/internal/buildinfo"
 	"github.com/muster-project/muster/internal/cli/accesscmd"
 	"github.com/muster-project/muster/internal/cli/addonscmd"
 	"github.com/muster-project/muster/internal/cli/backupcmd"
@@ -35,6 +37,9 @@ import (
 // Main runs muster, and returns its exit code.
 func Main() int {
 	cobra.EnableCommandSorting = false // phases are listed in their order, commands as they are needed
+	if buildinfo.Installed() {
+		version.Version = strings.TrimPrefix(buildinfo.ModuleVersion(), "v")
+	}
 	session.SudoPassword.TakeVariable()
 	ctx, stuck := console.Interruptible(context.Background())
 	code := make(chan int, 1)
@@ -135,4 +140,9 @@ func newVersionCommand() *cobra.Command {
 func runVersion(_ context.Context, s console.Streams, _ []string) error {
 	_, err := fmt.Fprintln(s.Out, "muster", version.Version)
 	return err
+}
+
+// Commands returns the tree of commands, for generators of documentation.
+func Commands() *cobra.Command {
+	return newRootCommand(console.Streams{Out: io.Discard, Err: io.Discard})
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 )
 
-const retryInterval = 100 * time.Millisecond
+// retryInterval is the pause between attempts, as a context cannot end a blocking flock.
+const retryInterval = 200 * time.Millisecond
 
 // Lock locks a file, which it creates if necessary. It calls waiting once if another holder has the lock.
 func Lock(ctx context.Context, path string, waiting func()) (unlock func(), err error) {

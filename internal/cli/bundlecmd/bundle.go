@@ -31,12 +31,12 @@ func NewBundleCommand() *cobra.Command {
 		Long: "A bundle is a directory, or one file, with everything muster installs: programs and container\n" +
 			"images, each with its version, licence, origin and digest. The default is $MUSTER_BUNDLE; without it\n" +
 			bundle.PackedName("VERSION", "amd64") + " beside the program muster or in the working directory, and then\n" +
-			"muster/bundles/VERSION in the user's cache directory, where `build` writes it.",
+			"muster/bundles/VERSION in the user's cache directory, where `build` and `patch` write it. If there is none, a release of muster downloads its own, from $MUSTER_MIRROR if that is set.",
 		Args: cobra.NoArgs,
 	}
 	cmd.PersistentFlags().StringVar(&choice.kubernetes, "kubernetes", "",
 		"`version` of Kubernetes (default that of the inventory file, or without one "+kubernetes.Newest().Version+")")
-	cmd.AddCommand(newBundleBuildCommand(&choice), newBundleVersionsCommand(), newBundleListCommand(&choice),
+	cmd.AddCommand(newBundleBuildCommand(&choice), newBundlePatchCommand(&choice), newBundleVersionsCommand(), newBundleListCommand(&choice),
 		newBundleVerifyCommand(&choice), newBundleExtractCommand(&choice), newBundlePackCommand(&choice), newBundleSBOMCommand(&choice))
 	return cmd
 }
@@ -67,13 +67,13 @@ func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
 	f.StringSliceVar(&o.settings.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
 	f.StringSliceVar(&o.settings.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
 	f.StringSliceVar(&o.settings.Only, "only", nil, "artifacts to build, instead of groups")
-	f.StringVar(&o.settings.Checksums, "checksums", "", "file with the SHA256 of each release file, as sha256sum prints them; needed with http")
+	f.StringVar(&o.settings.Checksums, "checksums", "", checksumsUsage)
 	f.StringSliceVar(&o.check, "check-reproducible", nil, "build these artifacts twice, from nothing and in other places, and compare their digests")
 	return cmd
 }
 
 func (o *bundleBuildOptions) run(ctx context.Context, s console.Streams, _ []string) error {
-	o.settings.Progress = func(e build.Event) { console.PrintFolded(s.Err, eventLine(e)) }
+	o.settings.Progress = session.BuildProgress(s)
 	var err error
 	if o.settings.Kubernetes, err = o.choice.version(); err != nil {
 		return fmt.Errorf("build bundle: %w", err)
@@ -128,8 +128,8 @@ func newBundleListCommand(choice *bundleChoice) *cobra.Command {
 	return cmd
 }
 
-func (o *bundleListOptions) run(_ context.Context, s console.Streams, _ []string) error {
-	b, err := o.choice.open()
+func (o *bundleListOptions) run(ctx context.Context, s console.Streams, _ []string) error {
+	b, err := o.choice.open(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func newBundleVerifyCommand(choice *bundleChoice) *cobra.Command {
 }
 
 func (o *bundleVerifyOptions) run(ctx context.Context, s console.Streams, _ []string) error {
-	b, err := o.choice.open()
+	b, err := o.choice.open(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -222,30 +222,6 @@ func newBundleJSON(b *bundle.Bundle) bundleJSON {
 		doc.Artifacts = append(doc.Artifacts, aj)
 	}
 	return doc
-}
-
-// eventLine is one line of progress.
-func eventLine(e build.Event) string {
-	what := "bundle"
-	if e.Artifact != "" {
-		what = e.Artifact + " " + e.Version
-	}
-	seconds := fmt.Sprintf("%.1fs", e.Elapsed.Seconds())
-	switch e.Stage {
-	case build.Making:
-		return fmt.Sprintf("%s: building (%s)", what, seconds)
-	case build.Made:
-		return fmt.Sprintf("%s: built in %s, %s stored, %s unpacked", what, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
-	case build.Cached:
-		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
-	case build.Waiting:
-		if e.Reason == "" {
-			return what + ": waiting, another process builds it"
-		}
-		return what + ": waiting, " + e.Reason
-	default:
-		return fmt.Sprintf("%s: %s, %s", what, e.Stage, e.Reason)
-	}
 }
 
 func total(b *bundle.Bundle, size func(bundle.Artifact) int64) int64 {

@@ -18,7 +18,9 @@ import (
 	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/internal/bundles"
 	"github.com/muster-project/muster/internal/cli/console"
+	"github.com/muster-project/muster/internal/cli/session"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -48,22 +50,32 @@ func (c bundleChoice) version() (string, error) {
 // there are none: version reports that if it matters.
 func (c bundleChoice) addons() []string {
 	var names []string
-	if inv, err := inventoryfile.Read(inventoryfile.Default()); err == nil {
-		for _, a := range inv.Addons {
-			names = append(names, a.Name)
-		}
+	for _, a := range defaultInventory().Addons {
+		names = append(names, a.Name)
 	}
 	return names
 }
 
+// defaultInventory returns the inventory, or an empty one if the file is missing or has faults.
+func defaultInventory() inventory.Inventory {
+	if inv, err := inventoryfile.Read(inventoryfile.Default()); err == nil {
+		return inv
+	}
+	return inventory.Inventory{}
+}
+
+func getter(ctx context.Context, s console.Streams) func(kubernetes string) error {
+	return func(kubernetes string) error { return session.GetBundle(ctx, s, kubernetes, defaultInventory()) }
+}
+
 // open opens the bundle. A directory that is named needs no version.
-func (c bundleChoice) open() (*bundle.Bundle, error) {
+func (c bundleChoice) open(ctx context.Context, s console.Streams) (*bundle.Bundle, error) {
 	if c.dir == "" && os.Getenv(build.OutVariable) == "" {
 		version, err := c.version()
 		if err != nil {
 			return nil, err
 		}
-		return bundles.Open("", version)
+		return bundles.Finder{Kubernetes: version, Get: getter(ctx, s)}.Open()
 	}
 	b, err := bundles.Open(c.dir, c.kubernetes)
 	if err == nil && c.kubernetes != "" && b.Kubernetes() != c.kubernetes {

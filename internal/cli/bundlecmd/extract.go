@@ -55,8 +55,8 @@ func newBundleExtractCommand(choice *bundleChoice) *cobra.Command {
 	return cmd
 }
 
-func (o *bundleExtractOptions) run(_ context.Context, s console.Streams, names []string) error {
-	b, err := o.choice.open()
+func (o *bundleExtractOptions) run(ctx context.Context, s console.Streams, names []string) error {
+	b, err := o.choice.open(ctx, s)
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ func newBundlePackCommand(choice *bundleChoice) *cobra.Command {
 }
 
 func (o *bundlePackOptions) run(ctx context.Context, s console.Streams, _ []string) error {
-	b, err := o.choice.open()
+	b, err := o.choice.open(ctx, s)
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,8 @@ func newBundleSBOMCommand(choice *bundleChoice) *cobra.Command {
 	return cmd
 }
 
-func (o *bundleSBOMOptions) run(_ context.Context, s console.Streams, programs []string) error {
-	b, err := o.choice.open()
+func (o *bundleSBOMOptions) run(ctx context.Context, s console.Streams, programs []string) error {
+	b, err := o.choice.open(ctx, s)
 	if err != nil {
 		return err
 	}

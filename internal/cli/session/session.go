@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/cli/console"
 	"github.com/muster-project/muster/internal/cli/progress"
 	"github.com/muster-project/muster/internal/cli/render"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/remote/ssh"
 )
@@ -46,6 +47,7 @@ var HealthTimeout time.Duration
 func Options(ctx context.Context, s console.Streams, bundle string, a Access) (o cluster.Options, err error) {
 	o = cluster.Options{Bundle: bundle, DryRun: a == Reads, Guest: a == Visits || a == Browses, HealthTimeout: HealthTimeout, Abandon: console.SecondInterrupt(ctx), Command: invocationOf(ctx).line}
 	o.Need = map[Access]cluster.Need{Switches: cluster.NeedNothing, Browses: cluster.NeedAgent}[a]
+	o.GetBundle = func(kubernetes string, inv inventory.Inventory) error { return GetBundle(ctx, s, kubernetes, inv) }
 	o.SSH, err = SSHOptions(ctx, s)
 	return o, err
 }

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/buildinfo"
+	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/cli/console"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/release"
+)
+
+// GetBundle downloads the bundle for a version of Kubernetes. If there is no release, a muster from `go install`
+// builds one with the add-ons of the inventory.
+func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv inventory.Inventory) error {
+	g := bundles.Getter{Keys: release.Keys(), Note: func(text string) { console.PrintFolded(s.Err, text) }}
+	if buildinfo.Installed() {
+		g.Build = func(ctx context.Context, kubernetes, dir string) error {
+			o := build.Options{Kubernetes: kubernetes, Out: dir, Progress: BuildProgress(s)}
+			for _, a := range inv.Addons {
+				o.Addons = append(o.Addons, a.Name)
+			}
+			if len(inv.Settings.Charts) > 0 {
+				o.Groups = []string{bundle.Core, bundle.Test, bundle.Client}
+			}
+			_, err := build.Build(ctx, o)
+			return err
+		}
+	}
+	return g.Get(ctx, kubernetes)
+}
+
+// BuildProgress returns a function that prints the events of a build.
+func BuildProgress(s console.Streams) func(build.Event) {
+	return func(e build.Event) { console.PrintFolded(s.Err, eventLine(e)) }
+}
+
+// eventLine is one line of progress.
+func eventLine(e build.Event) string {
+	what := "bundle"
+	if e.Artifact != "" {
+		what = e.Artifact + " " + e.Version
+	}
+	seconds := fmt.Sprintf("%.1fs", e.Elapsed.Seconds())
+	switch e.Stage {
+	case build.Making:
+		return fmt.Sprintf("%s: building (%s)", what, seconds)
+	case build.Made:
+		return fmt.Sprintf("%s: built in %s, %s stored, %s unpacked", what, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
+	case build.Cached:
+		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
+	case build.Waiting:
+		if e.Reason == "" {
+			return what + ": waiting, another process builds it"
+		}
+		return what + ": waiting, " + e.Reason
+	default:
+		return fmt.Sprintf("%s: %s, %s", what, e.Stage, e.Reason)
+	}
+}
