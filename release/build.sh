@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the files of a release into a directory: build.sh DIRECTORY. `make release` runs it.
-# VERSION is the version, by default that of the source tree. ARCHITECTURES are those of the
-# hosts, such as amd64,arm64; by default only amd64. RELEASE_KEY is the SSH key that
+# VERSION is the version, by default that of the source tree. ARCHITECTURES has a word for each
+# bundle, with the architectures of its hosts. RELEASE_KEY is the SSH key that
 # signs; ssh-keygen reads it, or asks ssh-agent if only its public half (.pub) is there.
 set -euo pipefail
 dist=$(realpath -m "$1")
@@ -42,22 +42,27 @@ for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
     -ldflags "-s -w -buildid= -X github.com/muster-project/muster/version.Version=$version" -o "$program" ./cmd/muster
   programs+=("$program")
 done
+release/package.sh "$dist" "$version"
+release/formula.sh "$dist" "$version" >"$dist/muster.rb"
 
 muster=${programs[0]}
 # With an empty cache, it lists only the versions that muster builds.
 supported=$(XDG_CACHE_HOME=$work "$muster" bundle versions | awk 'NR > 1 { print $1 }')
 for kubernetes in $supported; do
   bundle=$work/$kubernetes
-  "$muster" bundle build --kubernetes "$kubernetes" --arch "${ARCHITECTURES:-amd64}" --group core,test,client --addons all --out "$bundle"
-  sign muster-bundle "$bundle/index.json"
-  "$muster" bundle pack --bundle "$bundle" --to "$dist"
+  for architectures in ${ARCHITECTURES:-amd64 arm64 amd64,arm64}; do # the bill of materials is that of the last
+    rm -rf "$bundle"
+    "$muster" bundle build --kubernetes "$kubernetes" --arch "$architectures" --group core,test,client --addons all --out "$bundle"
+    sign muster-bundle "$bundle/index.json"
+    "$muster" bundle pack --bundle "$bundle" --to "$dist"
+  done
   "$muster" bundle sbom --bundle "$bundle" "${programs[@]}" >"$dist/muster-sbom-$kubernetes.cdx.json"
   rm -rf "$bundle"
 done
 cp CHANGELOG.md LICENSE "$dist"
 
 cd "$dist"
-sha256sum muster-* CHANGELOG.md LICENSE >SHA256SUMS
+sha256sum muster-* muster.rb CHANGELOG.md LICENSE >SHA256SUMS
 sign muster-release SHA256SUMS
 if [ -f SHA256SUMS.sig ]; then
   "$muster" verify .

@@ -5,6 +5,7 @@ package release_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -12,13 +13,17 @@ import (
 
 // fakeGo is a Go command that builds a muster whose bundles have only their version.
 const fakeGo = `#!/bin/bash
+case $* in
+*/manual\ *) exec touch "${*: -1}/muster.1" ;;
+*/nfpm@*) echo "$ARCH $VERSION" >"${*: -1}"; exit ;;
+esac
 out=${*: -2:1}
 cat >"$out" <<'END'
 #!/bin/bash
 case $2 in
 versions) printf 'KUBERNETES BUNDLE DIRECTORY\n1.37.3 not built a\n1.36.8 not built b\n' ;;
-build) mkdir -p "${*: -1}" && echo "$4" >"${*: -1}/index.json" ;;
-pack) cp "$4/index.json" "$6/muster-bundle-$(cat "$4/index.json")-amd64.zip" ;;
+build) mkdir -p "${*: -1}" && echo "$4" >"${*: -1}/index.json" && echo "${6/,/-}" >>"${*: -1}/arch" ;;
+pack) cp "$4/index.json" "$6/muster-bundle-$(cat "$4/index.json")-$(cat "$4/arch").zip" ;;
 sbom) cat "$4/index.json" ;;
 esac
 END
@@ -35,13 +40,22 @@ func TestReleaseHasEachSupportedVersion(t *testing.T) {
 	}
 	t.Setenv("GO", program)
 	t.Setenv("RELEASE_KEY", filepath.Join(t.TempDir(), "none"))
+	t.Setenv("VERSION", "0.9.1")
 	run(t, ".", "./build.sh", dist)
 	sums, err := os.ReadFile(filepath.Join(dist, "SHA256SUMS"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	for name, want := range map[string]string{
+		"muster-linux-amd64.deb": "amd64 0.9.1", "muster-linux-arm64.rpm": "arm64 0.9.1",
+		"muster.rb": "/v0.9.1/muster-darwin-arm64\"\n      sha256 \"" + regexp.MustCompile(`(\w+)  muster-darwin-arm64`).FindStringSubmatch(string(sums))[1],
+	} {
+		if text, err := os.ReadFile(filepath.Join(dist, name)); !strings.Contains(string(text), want) || !strings.Contains(string(sums), name) {
+			t.Errorf("%s has %q, %v; checksums:\n%s", name, text, err, sums)
+		}
+	}
 	for _, v := range []string{"1.37.3", "1.36.8"} {
-		for _, name := range []string{"muster-bundle-" + v + "-amd64.zip", "muster-sbom-" + v + ".cdx.json"} {
+		for _, name := range []string{"muster-bundle-" + v + "-amd64.zip", "muster-bundle-" + v + "-arm64.zip", "muster-bundle-" + v + "-amd64-arm64.zip", "muster-sbom-" + v + ".cdx.json"} {
 			if text, err := os.ReadFile(filepath.Join(dist, name)); string(text) != v+"\n" || !strings.Contains(string(sums), name) {
 				t.Errorf("%s has %q, %v; checksums:\n%s", name, text, err, sums)
 			}
