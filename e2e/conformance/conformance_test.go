@@ -345,3 +345,16 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+func TestPassAfterAFailure(t *testing.T) {
+	dir := t.TempDir()
+	for _, step := range [][2]state{{failed, failed}, {passed, retried}} {
+		r, err := openResults(dir, false)
+		if err == nil {
+			err = r.add(result{Spec: "a", State: step[0]})
+		}
+		if err != nil || r.all()["a"].State != step[1] {
+			t.Fatalf("after %s: %+v, %v", step[0], r, err)
+		}
+	}
+}

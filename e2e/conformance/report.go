@@ -53,19 +53,21 @@ type section struct {
 type sigSection struct {
 	Name   string
 	Totals []total // by group
-	Lines  []line  // failed, skipped, then left out
+	Lines  []line  // failed, retried, skipped, then left out
 }
 
 // total counts some specs.
 type total struct {
-	Name                                      string
-	Passed, Failed, Skipped, NotRun, Excluded int
+	Name                                               string
+	Passed, Retried, Failed, Skipped, NotRun, Excluded int
 }
 
 func (t *total) add(s state) {
 	switch s {
 	case passed:
 		t.Passed++
+	case retried:
+		t.Retried++
 	case failed:
 		t.Failed++
 	case skipped:
@@ -114,7 +116,7 @@ func summary(where place, specs []spec, results map[string]result) section {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sigs)) {
 		sig := sigSection{Name: name, Totals: count(sigs[name], results, func(one spec) string { return one.group })}
-		for _, want := range []state{failed, skipped, excluded} {
+		for _, want := range []state{failed, retried, skipped, excluded} {
 			for _, one := range sigs[name] {
 				if l := lineOf(one, results); l.State == want {
 					sig.Lines = append(sig.Lines, l)

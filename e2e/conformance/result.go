@@ -21,6 +21,7 @@ type state string
 // The states. One that did not run has no result at all.
 const (
 	passed  state = "passed"
+	retried state = "passed later" // after a failure
 	failed  state = "failed"
 	skipped state = "skipped" // by the test itself, which saw that it cannot run here
 )
@@ -67,7 +68,7 @@ func openResults(dir string, fresh bool) (*results, error) {
 		var one result
 		// A line that was cut is a spec that has no result.
 		if json.Unmarshal(lines.Bytes(), &one) == nil {
-			r.last[one.Spec] = one
+			r.keep(one)
 		}
 	}
 	return r, lines.Err()
@@ -90,8 +91,16 @@ func (r *results) add(one result) error {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("keep a result: %w", err)
 	}
-	r.last[one.Spec] = one
+	r.keep(one)
 	return nil
+}
+
+// keep replaces the result of a spec. A pass does not hide an earlier failure.
+func (r *results) keep(one result) {
+	if before := r.last[one.Spec]; one.State == passed && before.State == failed {
+		one.State, one.Reason = retried, before.Reason
+	}
+	r.last[one.Spec] = one
 }
 
 func (r *results) of(spec string) (result, bool) {

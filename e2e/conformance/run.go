@@ -28,7 +28,7 @@ func (w *work) runAll(ctx context.Context, o options, specs []spec, r *results) 
 	end := time.Now().Add(o.budget)
 	open := slices.DeleteFunc(slices.Clone(specs), func(s spec) bool {
 		known, ok := r.of(s.name)
-		return leftOut(s) != "" || !o.focus.MatchString(s.name) || ok && (!o.again || known.State == passed)
+		return leftOut(s) != "" || !o.focus.MatchString(s.name) || ok && (!o.again || known.State == passed || known.State == retried)
 	})
 	total := len(open)
 	if total == 0 {
