@@ -221,7 +221,7 @@ reproducible: tools ## build the release twice, in two directories, and compare 
 	release/reproducible.sh
 
 .PHONY: outdated
-outdated: ## newer releases and known vulnerabilities of what is pinned: docs/versions.md
+outdated: ## newer releases and known vulnerabilities of what is pinned; go doc ./bundle/build says how to raise it
 	@$(GO) run ./internal/outdated
 
 .PHONY: lint

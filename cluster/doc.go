@@ -30,5 +30,5 @@
 // `muster certs rotate-ca` goes through the steps of cluster.RotateCA. Each is a plan of `muster apply` with a
 // phases.Rotation, which says what control planes trust, with which key they sign, and which CA has to have signed the
 // certificates of hosts. A certificate by which the former CA vouches for the new one (pki.CA.Bridge) spares restarts
-// (docs/decisions/011-rotation-of-cas.md).
+// (docs/decisions.md).
 package cluster

@@ -14,8 +14,23 @@
 //	cmd := exec.Command("muster", "apply") // or the program
 //	cmd.Env = append(os.Environ(), f.Env()...)
 //
-// The hosts are named cp-1, cp-2, … and w-1, w-2, …. docs/fake-fleet.md describes what the model has
-// and lacks.
+// The hosts are named cp-1, cp-2, … and w-1, w-2, ….
+//
+// # What is modelled
+//
+//   - files: a real directory; with `OwnDisks` a tmpfs that gets full, /run included. It lacks owners; a power cut
+//     between two writes of one step, and its loss of unsynced data.
+//   - systemd: units that are enabled, start for a while, wait for what they need, and remember the files that they
+//     started on; a boot. It lacks crashes, timers.
+//   - kernel: parameters, which a boot resets and reads from muster's file. It lacks devices, routes, nftables,
+//     mounts.
+//   - containerd: images; test pods that always work. It lacks other pods.
+//   - etcd: members, learners that join one at a time, the quorum. It lacks data, elections, a change of its version.
+//   - API: objects with server-side apply, versions, nodes that register and become Ready, serving certificates. It
+//     lacks authentication, pods of workloads, watches.
+//   - network: a latency to the operator, cuts, the transfers of the bundle between hosts. It lacks a limit of
+//     bandwidth, firewalls, tunnels to the API.
+//   - clock: one for each host, which can be stepped.
 package fakefleet
 
 import (

@@ -134,8 +134,7 @@ func (u *user) tunnel(t *testing.T, machine, to string) outage.Dial {
 	return dial
 }
 
-// outage logs what an event costs each writer. Docs/benchmarks.md has the numbers of a
-// computer with nothing else to do: here it only has to be over some time.
+// outage logs what an event costs each writer. The computer may be busy, so the outage only has to end.
 func (u *user) outage(t *testing.T, writers []*outage.Writer, event func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), slowest*time.Minute, errors.New("time is over"))

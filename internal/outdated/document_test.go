@@ -15,7 +15,7 @@ import (
 const tree = "../.."
 
 // row is a line of the table in docs/versions.md.
-type row struct{ version, pinned, kubernetes string }
+type row struct{ version, kubernetes string }
 
 // documented returns the table of docs/versions.md by the names of its first column.
 func documented(t *testing.T) map[string]row {
@@ -27,13 +27,13 @@ func documented(t *testing.T) map[string]row {
 	rows := map[string]row{}
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 7 || strings.HasPrefix(cells[1], "---") || strings.TrimSpace(cells[1]) == "component" {
+		if len(cells) != 5 || strings.HasPrefix(cells[1], "---") || strings.TrimSpace(cells[1]) == "component" {
 			continue
 		}
 		for i := range cells {
 			cells[i] = strings.TrimSpace(cells[i])
 		}
-		rows[cells[1]] = row{version: cells[2], pinned: strings.Trim(cells[3], "`"), kubernetes: cells[5]}
+		rows[cells[1]] = row{version: cells[2], kubernetes: cells[3]}
 	}
 	return rows
 }
@@ -55,11 +55,11 @@ func TestDocumentedVersions(t *testing.T) {
 					t.Errorf("docs/versions.md: %s supports Kubernetes %s, and %s pins %s", name, r.kubernetes, p.file, minor)
 				}
 			}
-		} else if want := (row{strings.TrimPrefix(p.modules[0].version, "v"), p.file, rows[p.name].kubernetes}); p.name != "muster" && rows[p.name] != want {
+		} else if want := (row{strings.TrimPrefix(p.modules[0].version, "v"), rows[p.name].kubernetes}); p.name != "muster" && rows[p.name] != want {
 			t.Errorf("docs/versions.md has %+v for %s, want %+v", rows[p.name], p.name, want)
 		}
 	}
-	if source, err := os.ReadFile(filepath.Join(tree, rows["pause"].pinned)); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
+	if source, err := os.ReadFile(filepath.Join(tree, "bundle/modules/pause/pause.c")); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
 		t.Errorf("docs/versions.md: pause %s: %v", rows["pause"].version, err)
 	}
 	if minors == 0 || len(rows) < 7 {

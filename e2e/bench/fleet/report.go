@@ -15,7 +15,7 @@ type results struct {
 	bundles float64 // sent for sharingHosts
 }
 
-const conditions = `The hosts are [fake](fake-fleet.md): three control planes and workers in one process, with real SSH on the loopback address, the real agent, and programs of
+const conditions = `The hosts are fake: three control planes and workers in one process, with real SSH on the loopback address, the real agent, and programs of
 a few bytes whose services start at once. They share the cores with the program that is measured, so its times include their work, and its CPU time does not.
 Memory is the peak of the program's first process; ansible's forks and ssh clients are not in it. Writes are changed files outside of /run, starts of services and writes to the API.
 

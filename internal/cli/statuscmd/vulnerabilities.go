@@ -122,7 +122,7 @@ func vulnerabilityRemedy(v cluster.Vulnerability) string {
 	case in(cluster.BundleVulnerable) && v.Fixed == "":
 		steps = append(steps, "https://pkg.go.dev/vuln/"+v.ID+" has what is known about it")
 	case in(cluster.BundleVulnerable):
-		steps = append(steps, fmt.Sprintf("the bundle has it too: build one with %s %s (docs/versions.md) or with a newer muster, and then run `muster apply`", v.Module, v.Fixed))
+		steps = append(steps, fmt.Sprintf("the bundle has it too: get one with %s %s, by `muster bundle patch` or a newer muster, and then run `muster apply`", v.Module, v.Fixed))
 	case in(cluster.BundleFixed):
 		steps = append(steps, "`muster apply` installs the bundle's programs, which do not have it")
 	}
