@@ -93,7 +93,7 @@ func (r *reading) completeHosts() {
 		if key := h.SSH.Key; key != "" && !filepath.IsAbs(key) && key[0] != '~' {
 			r.Note("A relative ssh.key begins at the directory of the new file.")
 		}
-		if port != apiPort && (api == h.Name || slices.Contains(h.Address, api)) {
+		if api != "" && port != apiPort && (api == h.Name || slices.Contains(h.Address, api)) {
 			r.Set(net.JoinHostPort(api, apiPort), "api", "endpoint")
 			r.Note(fmt.Sprintf("api.endpoint is the host %s, so its port is %s instead of %s.", h.Name, apiPort, port))
 		}

@@ -112,6 +112,8 @@ func (r *reading) content(text, path string) error {
 		inv, err = ansible.ParseINI(text)
 	case vagrantStart.MatchString(text):
 		return r.vagrant(text, vagrantStart.FindStringIndex(text)[0])
+	case strings.HasPrefix(strings.TrimSpace(text), "{") && err != nil:
+		return fmt.Errorf("invalid or incomplete JSON: %s", strings.TrimPrefix(err.Error(), "yaml: "))
 	case err != nil && (strings.Contains(text, "hosts:") || strings.Contains(text, "apiVersion:")):
 		return fmt.Errorf("invalid YAML: %s", strings.TrimPrefix(err.Error(), "yaml: "))
 	case err != nil:

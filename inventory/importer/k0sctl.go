@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -132,7 +133,7 @@ func k0sctlHost(h tree) draft.Host {
 		}
 	}
 	if address := h.text("privateAddress"); address != "" || isAddress(host.SSH.Host) {
-		host.Address = draft.Addresses{firstText(address, host.SSH.Host)}
+		host.Address = draft.Addresses{cmp.Or(address, host.SSH.Host)}
 	}
 	return host
 }
@@ -176,7 +177,7 @@ func (r *reading) k0s(doc tree, prefix string) {
 		r.cluster(name)
 	}
 	api, network := doc.section("spec", "api"), doc.section("spec", "network")
-	port := firstText(api.text("port"), apiPort)
+	port := cmp.Or(api.text("port"), apiPort)
 	r.port(prefix+"spec.api.port", port)
 	if external := api.text("externalAddress"); external != "" {
 		r.Set(net.JoinHostPort(external, port), "api", "endpoint")
@@ -184,14 +185,14 @@ func (r *reading) k0s(doc tree, prefix string) {
 	r.Set(api.texts("sans"), "api", "names")
 	r.arguments(inventory.APIServer, api.take("extraArgs"))
 
-	pods, services := []string{firstText(network.text("podCIDR"), "10.244.0.0/16")}, []string{firstText(network.text("serviceCIDR"), "10.96.0.0/12")}
+	pods, services := []string{cmp.Or(network.text("podCIDR"), "10.244.0.0/16")}, []string{cmp.Or(network.text("serviceCIDR"), "10.96.0.0/12")}
 	if stack := network.section("dualStack"); stack.yes("enabled") {
 		pods, services = append(pods, stack.text("IPv6podCIDR")), append(services, stack.text("IPv6serviceCIDR"))
 	}
 	r.Set(masked(pods), "network", "pods")
 	r.Set(masked(services), "network", "services")
 	r.Set(network.text("clusterDomain"), "network", "domain")
-	switch provider := firstText(network.text("provider"), "kuberouter"); provider {
+	switch provider := cmp.Or(network.text("provider"), "kuberouter"); provider {
 	case "custom":
 		r.Set(inventory.CustomCNI, "network", "cni")
 	default:

@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,7 +44,7 @@ func (r *reading) clusterConfiguration(doc tree) {
 	r.version("kubernetesVersion", doc.text("kubernetesVersion"))
 	if endpoint := doc.text("controlPlaneEndpoint"); endpoint != "" {
 		if _, _, err := net.SplitHostPort(endpoint); err != nil {
-			endpoint = net.JoinHostPort(strings.Trim(endpoint, "[]"), "6443")
+			endpoint = net.JoinHostPort(strings.Trim(endpoint, "[]"), apiPort)
 		}
 		r.Set(endpoint, "api", "endpoint")
 	}
@@ -120,7 +121,7 @@ func (r *reading) addMembers() {
 		case i >= 0:
 			m.Name = r.Hosts[i].Name
 		case len(r.nodes) > 0 && !r.nodes[m.Name]:
-			r.Leave("the host "+firstText(m.Name, strings.Join(m.Address, " ")), "it is in kubeadm's configuration, and no Node has its name or address")
+			r.Leave("the host "+cmp.Or(m.Name, strings.Join(m.Address, " ")), "it is in kubeadm's configuration, and no Node has its name or address")
 			continue
 		case m.Name == "":
 			m.Name = numbered(m.Roles[0], n+1)
@@ -128,7 +129,7 @@ func (r *reading) addMembers() {
 		if !r.nodes[m.Name] {
 			h := r.host(m.Name, m.Address...)
 			m.Address, m.SSH, m.Comment = h.Address, h.SSH, strings.TrimPrefix(h.Comment+"; "+m.Comment, "; ")
-			m.Zone = firstText(m.Zone, h.Zone)
+			m.Zone = cmp.Or(m.Zone, h.Zone)
 			*h = m
 		}
 	}
@@ -181,6 +182,10 @@ var ofPrograms = regexp.MustCompile(`^(.*\.)?(node|beta)\.kubernetes\.io/`)
 // node reads a Node of `kubectl get nodes`.
 func (r *reading) node(node tree) {
 	name, labels := node.text("metadata", "name"), node.section("metadata", "labels")
+	if name == "" {
+		r.Leave("a Node", "it has no name")
+		return
+	}
 	if labels["kubernetes.io/os"] == "windows" {
 		r.Leave("Node "+name, onlyLinux)
 		return

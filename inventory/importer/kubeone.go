@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -36,7 +37,7 @@ func (r *reading) kubeone(outputs tree) {
 
 func withPort(endpoint string) string {
 	if _, _, err := net.SplitHostPort(endpoint); err != nil && endpoint != "" {
-		return net.JoinHostPort(endpoint, "6443")
+		return net.JoinHostPort(endpoint, apiPort)
 	}
 	return endpoint
 }
@@ -58,7 +59,7 @@ func (r *reading) kubeoneHosts(t tree, output, fallback string, role inventory.R
 		return ""
 	}
 	for i := range max(len(private), len(public)) {
-		h := r.host(firstText(nodeName(at(names, i)), fmt.Sprintf("%s-%d", fallback, i+1)), firstText(at(private, i), at(public, i)))
+		h := r.host(cmp.Or(nodeName(at(names, i)), fmt.Sprintf("%s-%d", fallback, i+1)), cmp.Or(at(private, i), at(public, i)))
 		r.from(h, "output "+output)
 		h.Roles, h.SSH = []inventory.Role{role}, ssh
 		h.SSH.Host = at(public, i)

@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"net/netip"
@@ -19,7 +20,7 @@ func (r *reading) kubesprayVars(v variables) {
 	if name != "cluster.local" {
 		r.cluster(name)
 	}
-	r.Set(firstText(v.use("dns_domain"), name), "network", "domain")
+	r.Set(cmp.Or(v.use("dns_domain"), name), "network", "domain")
 	r.version("kube_version", v.use("kube_version"))
 	r.kubesprayNetwork(v)
 	r.kubesprayAPI(v)
@@ -56,16 +57,16 @@ func (r *reading) kubesprayVars(v variables) {
 
 // kubesprayNetwork takes the variables of the network. Its defaults are not those of muster.
 func (r *reading) kubesprayNetwork(v variables) {
-	pods := []string{firstText(v.use("kube_pods_subnet"), "10.233.64.0/18")}
-	services := []string{firstText(v.use("kube_service_addresses"), "10.233.0.0/18")}
+	pods := []string{cmp.Or(v.use("kube_pods_subnet"), "10.233.64.0/18")}
+	services := []string{cmp.Or(v.use("kube_service_addresses"), "10.233.0.0/18")}
 	pods6, services6 := v.use("kube_pods_subnet_ipv6"), v.use("kube_service_addresses_ipv6")
 	if dual, six := v.on("enable_dual_stack_networks"), v.on("ipv6_stack"); dual || six {
-		pods = append(pods, firstText(pods6, "fd85:ee78:d8a6:8607::1:0000/112"))
-		services = append(services, firstText(services6, "fd85:ee78:d8a6:8607::1000/116"))
+		pods = append(pods, cmp.Or(pods6, "fd85:ee78:d8a6:8607::1:0000/112"))
+		services = append(services, cmp.Or(services6, "fd85:ee78:d8a6:8607::1000/116"))
 	}
 	r.Set(masked(pods), "network", "pods")
 	r.Set(masked(services), "network", "services")
-	switch plugin := firstText(v.use("kube_network_plugin"), "calico"); plugin {
+	switch plugin := cmp.Or(v.use("kube_network_plugin"), "calico"); plugin {
 	case "flannel":
 		if backend := v.use("flannel_backend_type"); backend != "" {
 			r.Set(backend, "network", "backend")
@@ -95,13 +96,16 @@ func masked(all []string) []string {
 func (r *reading) kubesprayAPI(v variables) {
 	front := v.mapping("loadbalancer_apiserver")
 	name, address := v.use("apiserver_loadbalancer_domain_name"), front.text("address")
-	if at := firstText(name, address); at != "" && (address != "" || name != "lb-apiserver.kubernetes.local") {
-		r.Set(net.JoinHostPort(at, firstText(front.text("port"), "6443")), "api", "endpoint")
+	if at := cmp.Or(name, address); at != "" && (address != "" || name != "lb-apiserver.kubernetes.local") {
+		r.Set(net.JoinHostPort(at, cmp.Or(front.text("port"), apiPort)), "api", "endpoint")
 	}
 	r.port("kube_apiserver_port", v.use("kube_apiserver_port"))
 	r.Set(v.list("supplementary_addresses_in_ssl_keys"), "api", "names")
 	if v.on("kube_vip_enabled") {
-		r.Set(v.use("kube_vip_address"), "api", "vip")
+		vip := v.use("kube_vip_address")
+		if r.Set(vip, "api", "vip"); vip == "" {
+			r.Leave("kube_vip_enabled", "write its address as api.vip, or those for Services as loadBalancer.addresses")
+		}
 	}
 	if !v.on("kube_oidc_auth") {
 		return

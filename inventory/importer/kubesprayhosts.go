@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -59,9 +60,8 @@ func (r *reading) kubespray(inv *ansible.Inventory, path string) error {
 	for _, h := range hosts {
 		switch v := r.variablesOf(h, dir); {
 		case h.In("bastion") && bastion == "":
-			s := v.login()
-			if bastion = bastionText(s.User, firstText(s.Host, h.Name), s.Port); kubesprayRoles(h) != nil {
-				all = append(all, r.variablesOf(h, dir))
+			if bastion = v.bastion(); kubesprayRoles(h) != nil {
+				all = append(all, v)
 			}
 		case h.Vars["ansible_connection"] == "winrm":
 			r.Leave(h.Name, onlyLinux)
@@ -87,18 +87,9 @@ func nodeName(name string) string {
 	return strings.ToLower(strings.NewReplacer("_", "-", ":", "-").Replace(name))
 }
 
-func firstText(all ...string) string {
-	for _, s := range all {
-		if s != "" {
-			return s
-		}
-	}
-	return ""
-}
-
 // login takes the variables of the connection. Of two names for one, Ansible prefers that with "ssh".
 func (v variables) login() draft.SSH {
-	either := func(name string) string { return firstText(v.use("ansible_ssh_"+name), v.use("ansible_"+name)) }
+	either := func(name string) string { return cmp.Or(v.use("ansible_ssh_"+name), v.use("ansible_"+name)) }
 	s := draft.SSH{
 		Host: either("host"), User: either("user"), Key: either("private_key_file"), Port: cmp.Or(v.count("ansible_ssh_port"), v.count("ansible_port")),
 	}
@@ -117,6 +108,16 @@ func (v variables) login() draft.SSH {
 	return s
 }
 
+// bastion returns the host as a hop. Its variables stay unread, as it may be a node too.
+func (v variables) bastion() string {
+	v.rest = maps.Clone(v.rest)
+	s := v.login()
+	if s.Key != "" || s.Bastion != "" || slices.ContainsFunc(slices.Collect(maps.Keys(v.rest)), password.MatchString) {
+		v.leave("the key, password or hop of the bastion "+v.host.Name, "if it needs its own, write ssh.bastion as a mapping with `key`, or use ~/.ssh/config")
+	}
+	return bastionText(s.User, cmp.Or(s.Host, v.host.Name), s.Port)
+}
+
 var proxyJump = regexp.MustCompile(`(?:^|\s)(?:-J\s*|-o\s*["']?(?i:ProxyJump)[= ])["']?([^\s"']+)["']?`)
 
 // addresses takes those on which the host's programs listen.
@@ -129,7 +130,7 @@ func (v variables) addresses(reached string) (all []string) {
 		if own != "" && access != "" && own != access {
 			v.leave("access_"+name, "a host has one address, and "+name+" is used; the hosts must reach each other by it")
 		}
-		if address := firstText(own, access, reached); address != "" {
+		if address := cmp.Or(own, access, reached); address != "" {
 			all = append(all, address)
 		}
 		reached = ""
@@ -140,7 +141,7 @@ func (v variables) addresses(reached string) (all []string) {
 func (r *reading) kubesprayHost(v variables, bastion string) {
 	login := v.login()
 	if !v.host.In("bastion") {
-		login.Bastion = firstText(login.Bastion, bastion)
+		login.Bastion = cmp.Or(login.Bastion, bastion)
 	}
 	h := r.host(nodeName(v.host.Name), v.addresses(login.Host)...)
 	r.from(h, fmt.Sprintf("line %d", v.host.Line))

@@ -3,8 +3,8 @@
 package importer
 
 import (
+	"cmp"
 	"maps"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -116,10 +116,10 @@ func outputNamed(name string) output {
 // machine is what an output has about a machine.
 type machine struct {
 	name, private, public, zone, role string
-	rest                              tree // its other attributes
+	rest                              []string // the names of its other attributes
 }
 
-func (m machine) address() string { return firstText(m.private, m.public) }
+func (m machine) address() string { return cmp.Or(m.private, m.public) }
 
 // join adds the addresses of another output about the same machines, if they match one by one.
 func (o *output) join(other output) bool {
@@ -136,7 +136,8 @@ func (o *output) join(other output) bool {
 		default:
 			to.public = m.address()
 		}
-		to.name, to.public, to.zone = firstText(to.name, m.name), firstText(to.public, m.public), firstText(to.zone, m.zone)
+		to.rest, to.role = slices.Concat(to.rest, m.rest), cmp.Or(to.role, m.role)
+		to.name, to.public, to.zone = cmp.Or(to.name, m.name), cmp.Or(to.public, m.public), cmp.Or(to.zone, m.zone)
 	}
 	o.machines, o.name = joined, o.name+" and "+other.name
 	return true
@@ -149,7 +150,7 @@ func machinesOf(v any, public bool) []machine {
 	understood := true
 	add := func(name string, item any) {
 		m, ok := machineOf(item, public)
-		m.name = firstText(name, m.name)
+		m.name = cmp.Or(name, m.name)
 		all, understood = append(all, m), understood && (ok || item == nil || item == "")
 	}
 	switch v := v.(type) {
@@ -177,11 +178,10 @@ func machinesOf(v any, public bool) []machine {
 
 func machineOf(v any, public bool) (machine, bool) {
 	if s, isText := v.(string); isText {
-		_, err := netip.ParseAddr(s)
 		if public {
-			return machine{public: s}, err == nil
+			return machine{public: s}, isAddress(s)
 		}
-		return machine{private: s}, err == nil
+		return machine{private: s}, isAddress(s)
 	}
 	t, ok := asTree(v)
 	if !ok {
@@ -202,7 +202,7 @@ func machineOf(v any, public bool) (machine, bool) {
 		public:  attribute("public_ip", "public", "public_address", "public_ip_address", "external_ip", "ipv4_address"),
 		zone:    attribute("zone", "availability_zone"),
 		role:    attribute("role"),
-		rest:    t,
+		rest:    slices.Sorted(maps.Keys(t)),
 	}
 	if tags, ok := asTree(t["tags"]); ok && m.name == "" {
 		m.name = text(tags["Name"])

@@ -4,6 +4,7 @@ package importer
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,9 +47,15 @@ const notByName = "not recognized as a node; add it to hosts if it is one"
 func (r *reading) embedded(name, text string) {
 	defer func(source string) { r.source = source }(r.source)
 	r.source += ", output " + name
-	if left := len(r.Left); !strings.Contains(text, "\n") || r.content(text, "") != nil {
+	left, err := len(r.Left), errFormat
+	if strings.Contains(text, "\n") {
+		err = r.content(text, "")
+	}
+	if errors.Is(err, errFormat) {
 		r.Left = r.Left[:left]
 		r.Leave(name, "")
+	} else if err != nil { // its text may quote a secret
+		r.Leave(name, "it has an error, and may be read in part: save it with `terraform output -raw`, and import that file")
 	}
 }
 
@@ -85,7 +92,7 @@ func (r *reading) machines(outputs []output) {
 	for _, o := range outputs {
 		for _, m := range o.machines {
 			delete(names, "")
-			name, role := firstText(names[m.private], names[m.public]), o.roleOf(m)
+			name, role := cmp.Or(names[m.private], names[m.public]), o.roleOf(m)
 			switch {
 			case m.address() == "":
 				r.Leave(strings.TrimSpace(o.name+" "+m.name), "a machine has no address")
@@ -94,10 +101,10 @@ func (r *reading) machines(outputs []output) {
 			case role == bastionRole && bastion != "":
 				r.Leave(o.name, "only the first bastion is used")
 			case role == bastionRole:
-				bastion = firstText(m.public, m.private)
+				bastion = cmp.Or(m.public, m.private)
 			case name == "":
 				counts[role]++
-				h := r.host(firstText(nodeName(m.name), numbered(role, counts[role])), m.address())
+				h := r.host(cmp.Or(nodeName(m.name), numbered(role, counts[role])), m.address())
 				names[m.private], names[m.public] = h.Name, h.Name
 				r.machine(h.Name, m, role, o)
 			case !o.anyNode:
@@ -106,7 +113,7 @@ func (r *reading) machines(outputs []output) {
 		}
 	}
 	for i := range r.Hosts {
-		r.Hosts[i].SSH.Bastion = firstText(r.Hosts[i].SSH.Bastion, bastion)
+		r.Hosts[i].SSH.Bastion = cmp.Or(r.Hosts[i].SSH.Bastion, bastion)
 	}
 }
 
@@ -129,12 +136,12 @@ func (r *reading) machine(name string, m machine, role inventory.Role, o output)
 	if o.unknown {
 		r.Note("Is " + o.name + " about nodes of this cluster? Its name has a word that muster does not know.")
 	}
-	for _, attribute := range slices.Sorted(maps.Keys(m.rest)) {
+	for _, attribute := range m.rest {
 		r.Leave(o.name+".*."+attribute, "")
 	}
 	h := r.host(name)
 	r.from(h, "output "+o.name)
-	h.SSH.Host, h.Zone = firstText(h.SSH.Host, m.public), firstText(m.zone, h.Zone)
+	h.SSH.Host, h.Zone = cmp.Or(h.SSH.Host, m.public), cmp.Or(m.zone, h.Zone)
 	if addRole(h, role); role == inventory.Etcd {
 		r.etcd[name] = true
 	}

@@ -40,7 +40,7 @@ func (v variables) evaluated(name string) tree {
 	for _, other := range used {
 		v.referred[other] = true
 	}
-	v.rest[name] = value
+	v.rest[name] = withTextKeys(value)
 	return v.rest
 }
 
