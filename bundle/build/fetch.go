@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/download"
+	"github.com/muster-project/muster/internal/textfile"
 )
 
 // fetch downloads release files instead of building. A file is only used when it
@@ -36,12 +37,14 @@ const releasedPrefix = "release of "
 // useReleases switches all recipes whose projects publish release files to those;
 // the others are still built. checksums is a file with the SHA256 of each release
 // file, in case their server is not trusted.
-func useReleases(recipes []recipe, o download.Origin, checksums string) (_ []recipe, err error) {
+func useReleases(recipes []recipe, o download.Origin, checksums string) ([]recipe, error) {
 	var sums []byte
 	if checksums != "" {
-		if sums, err = os.ReadFile(checksums); err != nil {
+		text, err := textfile.ReadFile(checksums)
+		if err != nil {
 			return nil, fmt.Errorf("checksums of the release files: %w", err)
 		}
+		sums = []byte(text)
 	} else if o.Insecure() {
 		return nil, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
 	}

@@ -299,7 +299,7 @@ func TestFromHTTPNeedsChecksums(t *testing.T) {
 	y.options.From = s.serve(t)
 	for name, sum := range map[string]string{"right": sha(s.files["v1/bin/kubelet"]), "wrong": sha(nil)} {
 		y.options.Checksums = filepath.Join(t.TempDir(), "sums")
-		text := sum + "  v1/bin/kubelet\n" + sha(s.files["tool/v1/tool.tgz"]) + "  tool/v1/tool.tgz\n"
+		text := "\ufeff" + sum + "  v1/bin/kubelet\r\n" + sha(s.files["tool/v1/tool.tgz"]) + "  tool/v1/tool.tgz\n"
 		if err := os.WriteFile(y.options.Checksums, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
