@@ -67,7 +67,11 @@ func (f fetch) toolchain(*workshop) string { return "" }
 // project gives it.
 func (f fetch) checksum(ctx context.Context, file releaseFile) (string, error) {
 	if f.checksums != nil {
-		return download.Checksum(f.checksums, file.path)
+		sum, err := download.Checksum(f.checksums, file.path)
+		if err != nil {
+			return "", fmt.Errorf("--checksums: %w; it needs the line that sha256sum prints for this file", err)
+		}
+		return sum, nil
 	}
 	raw, err := f.origin.Read(ctx, file.checksum)
 	if err != nil {

@@ -158,7 +158,7 @@ func TestFromRefuses(t *testing.T) {
 		damage func(*site)
 		want   string
 	}{
-		"flipped bit":        {func(s *site) { s.files[k][7] ^= 1 }, "and its project says"},
+		"flipped bit":        {func(s *site) { s.files[k][7] ^= 1 }, "and its checksum file says"},
 		"cut file":           {func(s *site) { s.files[k] = s.files[k][:100] }, "refused"},
 		"empty file":         {func(s *site) { s.files[k] = nil }, "refused"},
 		"missing file":       {func(s *site) { delete(s.files, k) }, "404"},

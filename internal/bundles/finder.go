@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-
-	"golang.org/x/mod/semver"
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
@@ -40,7 +37,7 @@ func (f Finder) Open() (*bundle.Bundle, error) {
 	b, err := Open(f.Path, f.Kubernetes)
 	if Missing(err) && f.Get != nil && kubernetes.Nearest(f.Kubernetes).Version == f.Kubernetes {
 		if err = f.Get(f.Kubernetes); err == nil {
-			b, err = openStored(f.Kubernetes)
+			b, err = OpenStored(f.Kubernetes)
 		}
 	}
 	return f.signed(b, err)
@@ -65,13 +62,13 @@ func (f Finder) Exact(original string) (*bundle.Bundle, error) {
 	case f.Kubernetes == original:
 		return b, nil
 	case has == original:
-		replaced, err := f.signed(openStored(f.Kubernetes))
+		replaced, err := f.signed(OpenStored(f.Kubernetes))
 		if err != nil {
 			return nil, err
 		}
 		return b.WithKubernetes(replaced), nil
 	}
-	rest, err := f.signed(openStored(original))
+	rest, err := f.signed(OpenStored(original))
 	if errtree.Has[*noBundleError](err) {
 		return b, nil
 	}
@@ -88,7 +85,7 @@ type otherVersionError struct {
 }
 
 func (e *otherVersionError) Error() string {
-	return fmt.Sprintf("Kubernetes %s is needed, and the bundle %s holds %s: change the version, or name another bundle with --bundle",
+	return fmt.Sprintf("Kubernetes %s is needed, and the bundle %s holds %s: change the version, or name another bundle with --bundle or $MUSTER_BUNDLE",
 		e.version, e.bundle.Dir(), cmp.Or(e.bundle.Kubernetes(), "none"))
 }
 
@@ -99,7 +96,7 @@ func (f Finder) Any() (*bundle.Bundle, error) {
 	if err != nil || b.Kubernetes() == f.Kubernetes {
 		return b, err
 	}
-	if stored, err := f.signed(openStored(f.Kubernetes)); !errtree.Has[*noBundleError](err) {
+	if stored, err := f.signed(OpenStored(f.Kubernetes)); !errtree.Has[*noBundleError](err) {
 		return stored, err
 	}
 	return b, nil
@@ -157,36 +154,4 @@ func (f Finder) WithEtcd(path string) (_ *bundle.Bundle, note string, _ error) {
 	}
 	usual, note = f.OfThisRelease(usual)
 	return usual.WithEtcd(former), note, nil
-}
-
-// LostPatches returns a note for each fix of containerd or runc that a stored bundle has, and that b lacks.
-func LostPatches(b *bundle.Bundle) (notes []string) {
-	built, err := build.Bundles()
-	if err != nil {
-		return nil
-	}
-	entries, _ := os.ReadDir(built) // it need not exist
-	for _, e := range entries {
-		other, err := bundle.Open(filepath.Join(built, e.Name()))
-		if err != nil {
-			continue
-		}
-		for _, name := range []string{"containerd", "runc"} {
-			if has, fixed := tagOf(b, name), tagOf(other, name); semver.MajorMinor(has) == semver.MajorMinor(fixed) && semver.Compare(has, fixed) < 0 {
-				notes = append(notes, fmt.Sprintf("The bundle has %s %s, and %s has %s: `muster bundle patch --kubernetes %s %[1]s=%[4]s` adds that fix.",
-					name, has[1:], other.Dir(), fixed[1:], b.Kubernetes()))
-			}
-		}
-	}
-	return notes
-}
-
-// tagOf returns the version of a program with a leading v, or "" if the bundle lacks it.
-func tagOf(b *bundle.Bundle, name string) string {
-	for _, arch := range b.Architectures() {
-		if a, err := b.Lookup(bundle.NameFor(name, arch)); err == nil {
-			return "v" + a.Version
-		}
-	}
-	return ""
 }

@@ -69,7 +69,7 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 		g.Note(fmt.Sprintf("muster %s: %v. Building its bundle, which can take half an hour.", version.Version, err))
 		return g.Build(ctx, kubernetes, filepath.Join(dir, kubernetes))
 	}
-	return fmt.Errorf("download the bundle of muster %s: %w\nto work without this download, put the release's %s into this directory, or set $%s (docs/install.md)",
+	return fmt.Errorf("download the bundle of muster %s: %w\nto work without this download, put the release's %s into this directory, or name a mirror that has it in $%s",
 		version.Version, err, bundle.PackedName(kubernetes, "amd64"), download.MirrorVariable)
 }
 

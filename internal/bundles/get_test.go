@@ -106,7 +106,8 @@ func TestGetAfterAnUpdate(t *testing.T) {
 }
 
 func TestPatchesAddUp(t *testing.T) {
-	_, _, f := publish(t, version.Version)
+	dir, _, f := publish(t, version.Version)
+	t.Chdir(dir) // offline, the unpatched file is in the working directory
 	shell(t, os.Getenv("MUSTER_MIRROR"), `runc=github.com/opencontainers/runc/releases/download/v1.6.2
 		for arch in amd64 arm64; do
 			dir=dl.k8s.io/release/v1.37.4/bin/linux/$arch; mkdir -p $dir $runc; echo $arch >$runc/runc.$arch

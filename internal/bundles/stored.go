@@ -23,19 +23,24 @@ func Open(path, kubernetes string) (*bundle.Bundle, error) {
 	if path = cmp.Or(path, os.Getenv(build.OutVariable)); path != "" {
 		return bundle.Open(path)
 	}
-	return openStored(kubernetes)
+	return OpenStored(kubernetes)
 }
 
-// openStored opens the bundle of a Kubernetes version that was downloaded or built. If there is
+// OpenStored opens the bundle of a Kubernetes version that was downloaded or built. If there is
 // none, the error is a *noBundleError.
-func openStored(kubernetes string) (*bundle.Bundle, error) {
+func OpenStored(kubernetes string) (*bundle.Bundle, error) {
+	built, noCache := build.Bundles()
+	dir := filepath.Join(built, kubernetes)
 	for _, path := range places(kubernetes) {
-		if b, err := bundle.Open(path); !errors.Is(err, fs.ErrNotExist) {
+		b, err := bundle.Open(path)
+		if err == nil && b.Packed() && noCache == nil {
+			b = patched(b, dir)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
 			return b, err
 		}
 	}
-	built, err := build.Bundles()
-	return nil, cmp.Or[error](err, &noBundleError{filepath.Join(built, kubernetes), kubernetes})
+	return nil, cmp.Or[error](noCache, &noBundleError{dir, kubernetes})
 }
 
 // places returns the paths at which the bundle of a Kubernetes version may be, in order of precedence: files

@@ -27,7 +27,7 @@ func Checksum(raw []byte, name string) (string, error) {
 		}
 		common := 1
 		if len(fields) == 2 {
-			common = commonSuffix(strings.TrimPrefix(fields[1], "*"), name)
+			common = commonSuffix(strings.NewReplacer("*", "", `\`, "/").Replace(fields[1]), name)
 		}
 		if common < best {
 			continue

@@ -59,6 +59,7 @@ func TestParseChecksum(t *testing.T) {
 		{a + "  tool\n" + a + "  tool\n", a},
 		{"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n" + a + "  tool\n-----BEGIN PGP SIGNATURE-----\n\nc2lnbmVk\n=AAAA\n", a},
 		{b + "  v1/arm64/tool\n" + b + "  v2/amd64/tool\n" + a + "  mirror/v1/amd64/tool\n" + b + "  tool", a},
+		{a + `  .\tool`, a},
 		{"", ""},
 		{b + "  other", ""},
 		{a[1:], ""},

@@ -70,7 +70,7 @@ func (o Origin) Save(ctx context.Context, path, sum, to string) error {
 	}
 	if got := hex.EncodeToString(hash.Sum(nil)); got != sum {
 		return errors.Join(
-			fmt.Errorf("%s has the SHA256 %s, and its project says %s: refused; it was truncated or changed on the way; run the command again", o.Name(path), got, sum),
+			fmt.Errorf("%s has the SHA256 %s, and its checksum file says %s: refused; if a second try fails too, one of the two is wrong at its source", o.Name(path), got, sum),
 			os.Remove(part.Name()))
 	}
 	if err := part.Sync(); err != nil {

@@ -3,6 +3,7 @@
 package bundlecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,6 +91,7 @@ type versionView struct {
 	Buildable  bool   `json:"buildable"` // from sources
 	Directory  string `json:"directory"`
 	Bundle     string `json:"bundle,omitempty"` // version of the bundle; empty: there is none
+	Path       string `json:"path,omitempty"`   // of the bundle, which may be a downloaded file
 }
 
 type bundleVersionsOptions struct{ output console.Format }
@@ -142,10 +144,10 @@ func versionViews() ([]versionView, error) {
 		}
 	}
 	for i, v := range views {
-		b, err := bundle.Open(v.Directory)
+		b, err := bundles.OpenStored(v.Kubernetes)
 		if err == nil {
-			views[i].Bundle = b.Version()
-		} else if !errors.Is(err, fs.ErrNotExist) {
+			views[i].Bundle, views[i].Path = b.Version(), b.Dir()
+		} else if !bundles.Missing(err) {
 			return nil, err
 		}
 	}
@@ -160,7 +162,7 @@ func printVersions(out io.Writer, views []versionView) error {
 		if state == "" {
 			state = "not built"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", v.Kubernetes, state, v.Directory)
+		fmt.Fprintf(w, "%s\t%s\t%s\n", v.Kubernetes, state, cmp.Or(v.Path, v.Directory))
 	}
 	return w.Flush()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/bundles"
 	"github.com/muster-project/muster/internal/cli/console"
 	"github.com/muster-project/muster/internal/cli/session"
 )
@@ -49,6 +50,9 @@ func (o *bundlePackOptions) run(ctx context.Context, s console.Streams, _ []stri
 		return err
 	}
 	path := filepath.Join(o.to, bundle.PackedName(b.Kubernetes(), b.Architectures()...))
+	if old, err := bundle.Open(path); err == nil && old.Release() == b.Release() && bundles.Lacks(old, b) != nil {
+		return fmt.Errorf("%s is the bundle before its patches, and may be the release's only copy: name another directory with --to, or delete it", path)
+	}
 	if err := b.Pack(ctx, path); err != nil {
 		return err
 	}

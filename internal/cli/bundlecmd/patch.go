@@ -61,9 +61,10 @@ func (o *bundlePatchOptions) run(ctx context.Context, s console.Streams, args []
 	if err != nil {
 		return err
 	}
+	console.PrintFolded(s.Err, "Downloading and compressing the release files; the rest is from "+base.Dir())
 	b, err := o.patch.Apply(ctx, base)
 	if errors.Is(err, download.ErrNotFound) {
-		return fmt.Errorf("patch bundle: %w\ncheck the version, and that a mirror has its files (docs/bundle.md)", err)
+		return fmt.Errorf("patch bundle: %w\ncheck the version, and that a mirror has its files", err)
 	}
 	if err != nil {
 		return fmt.Errorf("patch bundle: %w", err)

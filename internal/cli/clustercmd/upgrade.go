@@ -56,7 +56,7 @@ func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []str
 	case err != nil || o.DryRun:
 		return err
 	case r.Before.Upgrades(c.Inventory):
-		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that. Once all works, accept a new minor version: `muster apply --accept-upgrade`.", c.Inventory.Cluster, c.Inventory.Kubernetes)
+		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that. If this is a new minor version, accept it once all works: `muster apply --accept-upgrade`.", c.Inventory.Cluster, c.Inventory.Kubernetes)
 	default:
 		c.Say("Cluster %s has Kubernetes %s already. `muster bundle versions` lists the versions.", c.Inventory.Cluster, c.Inventory.Kubernetes)
 	}
