@@ -23,6 +23,8 @@ type Options struct {
 	// Source is the root of muster's source tree. Empty: the tree that holds
 	// the working directory, or else that of this version from the Go module proxy.
 	Source string
+	// IgnoreTree leaves the working directory out of that choice, if the version is known.
+	IgnoreTree bool
 	// Cache keeps finished artifacts. Empty: muster/bundle in the user's cache
 	// directory.
 	Cache string

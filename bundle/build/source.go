@@ -51,7 +51,7 @@ func (o Options) source(ctx context.Context) (string, error) {
 		return o.Source, nil
 	}
 	dir, err := findSource()
-	if version := buildinfo.ModuleVersion(); version != "" && (err != nil || buildinfo.Installed()) {
+	if version := buildinfo.ModuleVersion(); version != "" && (err != nil || o.IgnoreTree) {
 		return o.downloadSource(ctx, version)
 	}
 	return dir, err

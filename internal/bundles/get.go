@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,6 +68,9 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 		return nil
 	case g.Build != nil && errors.Is(err, errNoRelease):
 		g.Note(fmt.Sprintf("muster %s: %v. Building its bundle, which can take half an hour.", version.Version, err))
+		if _, err := bundle.Open(filepath.Join(built, kubernetes)); errors.Is(err, fs.ErrNotExist) {
+			dir = built // where `muster bundle build` adds to it
+		}
 		return g.Build(ctx, kubernetes, filepath.Join(dir, kubernetes))
 	}
 	return fmt.Errorf("download the bundle of muster %s: %w\nto work without this download, put the release's %s into this directory, or name a mirror that has it in $%s",

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/bundles"
 	"github.com/muster-project/muster/internal/cli/console"
 	"github.com/muster-project/muster/internal/cli/session"
 	"github.com/muster-project/muster/internal/prose"
@@ -85,9 +87,13 @@ func (o *bundleBuildOptions) run(ctx context.Context, s console.Streams, _ []str
 		return checkReproducible(ctx, s, o.settings, o.check)
 	}
 	begin := time.Now()
+	before, noBundle := bundles.Open(o.settings.Out, o.settings.Kubernetes)
 	b, err := build.Build(ctx, o.settings)
 	if err != nil {
 		return fmt.Errorf("build bundle: %w", err)
+	}
+	if noBundle == nil && bundles.Lacks(b, before) != nil {
+		s.Notef("The build has the pinned versions: `muster bundle patch %s` adds the patches again.", strings.Join(bundles.Lacks(b, before), " "))
 	}
 	return s.Resultf("bundle %s in %s: %d artifacts, %s stored, %s unpacked, built in %s", b.Version(), b.Dir(),
 		len(b.Artifacts()), prose.Bytes(total(b, bundle.Artifact.BlobSize)), prose.Bytes(total(b, bundle.Artifact.Size)),

@@ -22,7 +22,7 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 	g := bundles.Getter{Keys: release.Keys(), Note: func(text string) { console.PrintFolded(s.Err, text) }}
 	if buildinfo.Installed() {
 		g.Build = func(ctx context.Context, kubernetes, dir string) error {
-			o := build.Options{Kubernetes: kubernetes, Out: dir, Progress: BuildProgress(s)}
+			o := build.Options{Kubernetes: kubernetes, Out: dir, IgnoreTree: true, Progress: BuildProgress(s)}
 			for _, a := range inv.Addons {
 				o.Addons = append(o.Addons, a.Name)
 			}
