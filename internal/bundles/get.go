@@ -55,8 +55,8 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 		return err
 	}
 	defer unlock()
-	for _, name := range append(packedNames(kubernetes), kubernetes) {
-		if _, err := bundle.Open(filepath.Join(dir, name)); err == nil {
+	for _, path := range places(kubernetes) { // another command may have stored it meanwhile
+		if b, err := bundle.Open(path); err == nil && b.Release() == version.Version {
 			return nil
 		}
 	}

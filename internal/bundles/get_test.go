@@ -94,6 +94,24 @@ func TestGet(t *testing.T) {
 	}
 }
 
+// A command that has waited for the build of another one uses its bundle.
+func TestGetBuildsOnce(t *testing.T) {
+	dir, g, _ := publish(t, version.Version)
+	shell(t, dir, "rm *")
+	builds := 0
+	g.Build = func(_ context.Context, _, dir string) error {
+		builds++
+		releaseBundle(t, dir, version.Version)
+		return nil
+	}
+	for range 2 {
+		must(t, g.Get(t.Context(), "1.37.3"))
+	}
+	if builds != 1 {
+		t.Errorf("%d builds, want 1", builds)
+	}
+}
+
 // After an update of muster, the bundle that the earlier one has stored still supplies its Kubernetes.
 func TestGetAfterAnUpdate(t *testing.T) {
 	_, _, f := publish(t, version.Version)
