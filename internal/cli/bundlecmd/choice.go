@@ -37,36 +37,43 @@ func (c bundleChoice) version() (string, error) {
 	if c.kubernetes != "" {
 		return c.kubernetes, nil
 	}
-	inv, err := inventoryfile.Read(inventoryfile.Default())
-	if errors.Is(err, fs.ErrNotExist) {
-		return kubernetes.Newest().Version, nil
-	}
+	inv, err := defaultInventory()
 	if err != nil {
 		return "", fmt.Errorf("read the version of Kubernetes, which --kubernetes can name too: %w", err)
 	}
-	return inv.Kubernetes, nil
+	return c.versionFor(inv), nil
+}
+
+// versionFor is version for an inventory that was read already.
+func (c bundleChoice) versionFor(inv inventory.Inventory) string {
+	return cmp.Or(c.kubernetes, inv.Kubernetes, kubernetes.Newest().Version)
 }
 
 // addons returns the add-ons of the inventory file. Without a file, or with one that has faults,
 // there are none: version reports that if it matters.
 func (c bundleChoice) addons() []string {
 	var names []string
-	for _, a := range defaultInventory().Addons {
+	inv, _ := defaultInventory()
+	for _, a := range inv.Addons {
 		names = append(names, a.Name)
 	}
 	return names
 }
 
-// defaultInventory returns the inventory, or an empty one if the file is missing or has faults.
-func defaultInventory() inventory.Inventory {
-	if inv, err := inventoryfile.Read(inventoryfile.Default()); err == nil {
-		return inv
+// defaultInventory returns the inventory, or an empty one if the file is missing.
+func defaultInventory() (inventory.Inventory, error) {
+	inv, err := inventoryfile.Read(inventoryfile.Default())
+	if errors.Is(err, fs.ErrNotExist) {
+		return inventory.Inventory{}, nil
 	}
-	return inventory.Inventory{}
+	return inv, err
 }
 
 func getter(ctx context.Context, s console.Streams) func(kubernetes string) error {
-	return func(kubernetes string) error { return session.GetBundle(ctx, s, kubernetes, defaultInventory()) }
+	return func(kubernetes string) error {
+		inv, _ := defaultInventory() // with faults in it, a build has no add-ons
+		return session.GetBundle(ctx, s, kubernetes, inv)
+	}
 }
 
 // open opens the bundle. A directory that is named needs no version.
@@ -110,7 +117,7 @@ func newBundleVersionsCommand() *cobra.Command {
 }
 
 func (o *bundleVersionsOptions) run(_ context.Context, s console.Streams, _ []string) error {
-	views, err := versionViews()
+	views, err := versionViews(s.Warn)
 	if err != nil {
 		return err
 	}
@@ -124,8 +131,8 @@ func (o *bundleVersionsOptions) run(_ context.Context, s console.Streams, _ []st
 }
 
 // versionViews returns the versions that muster builds, and then others that have a bundle
-// beside theirs.
-func versionViews() ([]versionView, error) {
+// beside theirs. It warns of a bundle outside those directories that cannot be read.
+func versionViews(warn func(string)) ([]versionView, error) {
 	dir, err := build.Bundles()
 	if err != nil {
 		return nil, err
@@ -144,11 +151,17 @@ func versionViews() ([]versionView, error) {
 		}
 	}
 	for i, v := range views {
-		b, err := bundles.OpenStored(v.Kubernetes)
-		if err == nil {
-			views[i].Bundle, views[i].Path = b.Version(), b.Dir()
-		} else if !bundles.Missing(err) {
+		b, err := bundle.Open(v.Directory)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
+		}
+		if used, err := bundles.OpenStored(v.Kubernetes); err == nil {
+			b = used
+		} else if !bundles.Missing(err) {
+			warn(err.Error())
+		}
+		if b != nil {
+			views[i].Bundle, views[i].Path = b.Version(), b.Dir()
 		}
 	}
 	return views, nil

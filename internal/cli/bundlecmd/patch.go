@@ -3,6 +3,7 @@
 package bundlecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/cli/session"
 	"github.com/muster-project/muster/internal/cmdline"
 	"github.com/muster-project/muster/internal/download"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -57,8 +59,16 @@ func (o *bundlePatchOptions) run(ctx context.Context, s console.Streams, args []
 	if err := o.patch.Validate(); err != nil {
 		return err
 	}
-	base, err := o.base(ctx, s)
+	inv, err := defaultInventory()
 	if err != nil {
+		return fmt.Errorf("read bundleKeys: %w", err)
+	}
+	finder := bundles.Finder{Path: o.choice.dir, Kubernetes: o.choice.versionFor(inv), Keys: inv.BundleKeys}
+	base, err := o.base(ctx, s, finder)
+	if err != nil {
+		return err
+	}
+	if err := o.keepPatches(base, finder); err != nil {
 		return err
 	}
 	console.PrintFolded(s.Err, "Downloading and compressing the release files; the rest is from "+base.Dir())
@@ -72,21 +82,17 @@ func (o *bundlePatchOptions) run(ctx context.Context, s console.Streams, args []
 	if err := s.Resultf("bundle %s in %s", b.Version(), b.Dir()); err != nil {
 		return err
 	}
-	printNextSteps(s, b)
+	printNextSteps(s, b, inv)
 	return nil
 }
 
 // base opens the bundle to patch. That of the new version comes first, as it may have other patches already.
-func (o *bundlePatchOptions) base(ctx context.Context, s console.Streams) (b *bundle.Bundle, err error) {
-	present, err := o.choice.version()
-	if err != nil {
-		return nil, err
-	}
-	versions := []string{present}
+func (o *bundlePatchOptions) base(ctx context.Context, s console.Streams, f bundles.Finder) (b *bundle.Bundle, err error) {
+	versions := []string{f.Kubernetes}
 	if next := o.patch.Versions["kubernetes"]; next != "" {
-		versions = []string{next, present, kubernetes.Nearest(next).Version}
+		versions = []string{next, f.Kubernetes, kubernetes.Nearest(next).Version}
 	}
-	f := bundles.Finder{Path: o.choice.dir, Keys: defaultInventory().BundleKeys, Get: getter(ctx, s)}
+	f.Get = getter(ctx, s)
 	for _, f.Kubernetes = range versions {
 		if b, err = f.Open(); !bundles.Missing(err) {
 			break
@@ -102,8 +108,23 @@ func (o *bundlePatchOptions) base(ctx context.Context, s console.Streams) (b *bu
 	return b, nil
 }
 
-func printNextSteps(s console.Streams, b *bundle.Bundle) {
-	inv := defaultInventory()
+// keepPatches adds the patches that the present bundle has and base lacks, except for projects that the user has named.
+func (o *bundlePatchOptions) keepPatches(base *bundle.Bundle, f bundles.Finder) error {
+	present, err := f.Open()
+	if bundles.Missing(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, patch := range bundles.Lacks(base, present) {
+		project, version, _ := strings.Cut(patch, "=")
+		o.patch.Versions[project] = cmp.Or(o.patch.Versions[project], version)
+	}
+	return nil
+}
+
+func printNextSteps(s console.Streams, b *bundle.Bundle, inv inventory.Inventory) {
 	if len(inv.BundleKeys) > 0 {
 		fmt.Fprintf(s.Err, "The inventory has bundleKeys, so sign it:\n  %s\n", cmdline.Quote("ssh-keygen", "-Y", "sign", "-n", bundle.SignatureNamespace, "-f", "KEY", filepath.Join(b.Dir(), "index.json")))
 	}
