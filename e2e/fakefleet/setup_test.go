@@ -111,8 +111,9 @@ func TestSetupIsUndoneAndRemoved(t *testing.T) {
 		f.drifts("none")
 	}
 	for more, want := range map[string]string{
-		"dataDirs: {etcd: /data/etcd}":                             "muster moves no data",
-		"files: [{path: /etc/containerd/config.toml, content: a}]": "muster writes itself",
+		"dataDirs: {etcd: /data/etcd}":                               "muster moves no data",
+		"files: [{path: /etc/containerd/config.toml, content: a}]":   "muster writes itself",
+		"files: [{path: /etc/containerd/conf.d/a.toml, content: a}]": "list it in containerd.dropIns",
 	} {
 		f.must(f.Describe(with(more)))
 		f.reaches(cluster.Converge{}, want)

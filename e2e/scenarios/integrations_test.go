@@ -144,6 +144,13 @@ func (s integrations) refusesInput(t *testing.T) {
 		}
 		restore()
 	}
+	// The repair of config.toml would restart containerd, with an inventory that was accepted before.
+	const broken = "/etc/containerd/conf.d/broken.toml"
+	s.on(t, "w-1", "cp /etc/containerd/config.toml /root/config.toml && sed -i '1i oom_score = -4' /etc/containerd/config.toml && echo '[a' >"+broken)
+	if r := s.run(t, "muster", "", "apply"); r.code == 0 || !strings.Contains(r.stderr, broken) {
+		t.Errorf("want a refusal that names %s: %s", broken, r)
+	}
+	s.on(t, "w-1", "cat /root/config.toml >/etc/containerd/config.toml && rm /root/config.toml "+broken)
 	if now := s.on(t, "cp-1", started) + s.on(t, "w-1", started); now != running {
 		t.Errorf("services were restarted:\n%s\n%s", running, now)
 	}

@@ -4,6 +4,7 @@ package all
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -25,11 +26,15 @@ func checkAttachments(inv inventory.Inventory) error {
 	return nil
 }
 
-// checkFiles refuses files of the inventory that muster writes too. Each run would undo the one before.
+// checkFiles refuses files of the inventory that muster writes too, as each run would undo the one before, and
+// drop-ins of containerd.
 func checkFiles(c phases.Cluster, p plan.Plan) error {
 	for _, t := range p.Tasks {
 		h, _ := c.Host(t.Host)
 		for _, f := range slices.Concat(c.Settings.Setup.Files, h.Setup.Files) {
+			if matches, _ := path.Match(templates.ContainerdDropInDir+"/*.toml", f.Path); matches {
+				return fmt.Errorf("the inventory's files has %s, which containerd would read unchecked at its next start: list it in containerd.dropIns instead", f.Path)
+			}
 			if f.Path == templates.InventoryModulesPath || f.Path == templates.PodConflistPath || slices.ContainsFunc(t.Steps, writes(f.Path)) {
 				return fmt.Errorf("the inventory's files has %s, which muster writes itself on %s: see docs/integrations.md for the key that changes it", f.Path, h.Name)
 			}

@@ -21,7 +21,7 @@ import (
 )
 
 // ContainerdAccepted has containerd read a configuration with all drop-ins, before the service is started with them.
-// It is repeated when one of its fields changes.
+// It is repeated when one of its fields changes, or another program adds a drop-in with which containerd would not work.
 type ContainerdAccepted struct {
 	Program string // path of its version
 	Config  string
@@ -50,9 +50,21 @@ func (c ContainerdAccepted) changes(ctx context.Context, h *host.Host) ([]change
 	return c.note().changes(ctx, h)
 }
 
-// Done reports whether this version has accepted the same configuration before.
+// Done reports whether this version has accepted the same configuration before, and accepts it with the present
+// drop-ins of others. The note does not cover these, as a valid one is no drift.
 func (c ContainerdAccepted) Done(ctx context.Context, h *host.Host) (bool, error) {
-	return c.note().Done(ctx, h)
+	done, err := c.note().Done(ctx, h)
+	others := otherDropIns(h)
+	if !done || len(others) == 0 {
+		return done, err
+	}
+	return c.checkAll(ctx, h, append(others, h.Path(templates.InventoryDropInPath))) == nil, ctx.Err()
+}
+
+// otherDropIns returns the paths of the drop-ins that are not from the inventory.
+func otherDropIns(h *host.Host) []string {
+	all, _ := filepath.Glob(h.Path(templates.ContainerdDropInDir) + "/*.toml") // the pattern is valid
+	return slices.DeleteFunc(all, func(name string) bool { return name == h.Path(templates.InventoryDropInPath) })
 }
 
 // Do returns an error if containerd would not work, or would ignore a setting of the inventory.
@@ -62,17 +74,21 @@ func (c ContainerdAccepted) Do(ctx context.Context, h *host.Host) error {
 			return fmt.Errorf("the host does not have %s: install it, or list its runtime only for the hosts that have it", program)
 		}
 	}
-	others, _ := filepath.Glob(h.Path(templates.ContainerdDropInDir) + "/*.toml") // the pattern is valid
-	others = slices.DeleteFunc(others, func(name string) bool { return name == h.Path(templates.InventoryDropInPath) })
+	others := otherDropIns(h)
+	if c.DropIn == "" && len(others) == 0 {
+		return c.note().record(h)
+	}
+	const own = CheckDir + "/inventory.toml"
+	if err := h.WriteFile(own, 0o600, "", strings.NewReader(cmp.Or(string(c.DropIn), "version = 3"))); err != nil {
+		return err
+	}
 	if c.DropIn != "" {
-		if err := c.checkOwn(ctx, h); err != nil {
+		if err := c.checkOwn(ctx, h, h.Path(own)); err != nil {
 			return fmt.Errorf("containerd does not accept the inventory's containerd.dropIns: %w", err)
 		}
 	}
-	if c.DropIn != "" || len(others) > 0 {
-		if err := c.checkAll(ctx, h, others); err != nil {
-			return fmt.Errorf("containerd would not work after a restart: %w; correct the files in %s, or the inventory's containerd.dropIns", err, templates.ContainerdDropInDir)
-		}
+	if err := c.checkAll(ctx, h, append(others, h.Path(own))); err != nil {
+		return fmt.Errorf("containerd would not work after a restart: %w; correct the files in %s, or the inventory's containerd.dropIns", err, templates.ContainerdDropInDir)
 	}
 	return c.note().record(h)
 }
@@ -81,11 +97,12 @@ func (c ContainerdAccepted) Do(ctx context.Context, h *host.Host) error {
 var (
 	containerdLog = regexp.MustCompile(`(?m)^time=.*\n`)
 	unknownKey    = regexp.MustCompile(`Ignoring unknown key in TOML.* key=("[^"]*"|\S+)`)
+	invalidFile   = regexp.MustCompile(`Failure unmarshaling TOML.* file=("[^"]*"|\S+)`)
 )
 
 // checkOwn finds misspelt keys and plugins, which containerd ignores.
-func (c ContainerdAccepted) checkOwn(ctx context.Context, h *host.Host) error {
-	dump, err := c.dump(ctx, h, nil)
+func (c ContainerdAccepted) checkOwn(ctx context.Context, h *host.Host, path string) error {
+	dump, err := c.dump(ctx, h, []string{path})
 	if err != nil {
 		return err
 	}
@@ -106,7 +123,7 @@ func (c ContainerdAccepted) checkOwn(ctx context.Context, h *host.Host) error {
 }
 
 // checkAll finds settings with which containerd ends, or runs without CRI.
-func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, others []string) error {
+func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, dropIns []string) error {
 	var all struct {
 		Plugins map[string]struct {
 			Snapshotter string
@@ -117,7 +134,7 @@ func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, others [
 		}
 		Proxies map[string]struct{} `toml:"proxy_plugins"`
 	}
-	dump, err := c.dump(ctx, h, others)
+	dump, err := c.dump(ctx, h, dropIns)
 	if err = cmp.Or(err, toml.Unmarshal([]byte(containerdLog.ReplaceAllString(dump, "")), &all)); err != nil {
 		return err
 	}
@@ -132,18 +149,20 @@ func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, others [
 	return nil
 }
 
-// dump returns the log and the configuration of containerd with some drop-ins, and then that of the inventory.
-func (c ContainerdAccepted) dump(ctx context.Context, h *host.Host, others []string) (string, error) {
-	const config, own = CheckDir + "/containerd.toml", CheckDir + "/inventory.toml"
-	imports, err := json.Marshal(append(slices.Clip(others), h.Path(own))) // an array of strings is the same in TOML
-	text := strings.Replace(c.Config, `["`+templates.ContainerdDropInDir+`/*.toml"]`, string(imports), 1)
-	err = errors.Join(err, h.WriteFile(config, 0o600, "", strings.NewReader(text)), h.WriteFile(own, 0o600, "", strings.NewReader(cmp.Or(string(c.DropIn), "version = 3"))))
+// dump returns the log and the configuration of containerd with some drop-ins. It writes no file.
+func (c ContainerdAccepted) dump(ctx context.Context, h *host.Host, dropIns []string) (string, error) {
+	imports, err := json.Marshal(dropIns) // an array of strings is the same in TOML
 	if err != nil {
 		return "", err
 	}
-	out, err := combinedOutput(ctx, h, c.Program, "--config", h.Path(config), "config", "dump")
-	if cause := strings.TrimSpace(containerdLog.ReplaceAllString(out, "")); err != nil && cause != "" {
-		err = errors.New(strings.TrimPrefix(cause, "containerd: "))
+	config := strings.Replace(c.Config, `["`+templates.ContainerdDropInDir+`/*.toml"]`, string(imports), 1)
+	out, err := combinedOutput(ctx, h, strings.NewReader(config), c.Program, "--config", "/dev/stdin", "config", "dump")
+	cause := strings.TrimPrefix(strings.TrimSpace(containerdLog.ReplaceAllString(out, "")), "containerd: ")
+	if err == nil || cause == "" {
+		return out, err
 	}
-	return out, err
+	if m := invalidFile.FindStringSubmatch(out); m != nil && !strings.Contains(m[1], CheckDir) {
+		cause = m[1] + ": " + cause
+	}
+	return out, errors.New(cause)
 }
