@@ -244,11 +244,13 @@ func eventually(t *testing.T, within time.Duration, what string, ask func() erro
 	}
 }
 
+// unitsFunction defines the shell function units, which repeats systemctl: a busy
+// machine's systemd may not answer in time.
+const unitsFunction = `units() { until systemctl "$@" --no-legend --no-pager; do sleep 1; done; }`
+
 // state describes a machine by its own tools, not by muster's snapshot: two
-// descriptions of an untouched machine are equal. A busy machine's systemd may
-// not answer in time.
-const state = `
-units() { until systemctl "$@" --no-legend --no-pager; do sleep 1; done; }
+// descriptions of an untouched machine are equal.
+const state = unitsFunction + `
 systemctl is-system-running --wait >/dev/null
 find /etc /opt /usr/local /root /home -xdev \( -path /etc/mtab -o -name '*-' -path '/etc/*' -o -name .pwd.lock \) -prune -o -printf '%p %M %u %l\n' | sort
 find /var/lib /var/log /run -xdev -maxdepth 1 -printf '%p %M %u\n' | sort
