@@ -50,32 +50,41 @@ func TestUpgrade(t *testing.T) {
 	writers := u.clients(t)
 	for i, version := range versions[1:] {
 		before := versions[i]
-		var reached bool // failed requests do not end the test
-		t.Run(before+" to "+version, func(t *testing.T) {
+		stage(t, before+" to "+version, func(t *testing.T) {
 			u.edit(t, "kubernetes: "+before, "kubernetes: "+version)
 			u.undisturbed(t, writers, "apply")
 			u.runs(t, version)
 			if version != newest {
 				u.undisturbed(t, writers, "apply", "--accept-upgrade")
 			}
-			reached = true
 		})
-		if !reached {
-			t.FailNow()
-		}
 	}
-	t.Run("back by a minor version", func(t *testing.T) {
+	stage(t, "back by a minor version", func(t *testing.T) {
 		u.undisturbed(t, writers, "rollback", "--yes")
 		u.runs(t, kubernetes.Releases()[1].Version)
 	})
-	t.Run("back by a patch version", func(t *testing.T) {
+	stage(t, "back by a patch version", func(t *testing.T) {
 		u.edit(t, "kubernetes: "+newest, "kubernetes: "+patch)
 		u.undisturbed(t, writers, "apply")
 		u.runs(t, patch)
 	})
-	t.Run("etcd back and forth", func(t *testing.T) { u.etcdVersions(t, writers, etcdBundle) })
+	stage(t, "etcd back and forth", func(t *testing.T) { u.etcdVersions(t, writers, etcdBundle) })
 	u.confirmed(t, writers)
 	t.Run("new CAs", u.newCAs)
+}
+
+// stage runs a subtest that the later ones build on. The test ends if the subtest does not reach its end,
+// and continues after other failures, such as failed requests.
+func stage(t *testing.T, name string, run func(*testing.T)) {
+	t.Helper()
+	var reached bool
+	t.Run(name, func(t *testing.T) {
+		run(t)
+		reached = true
+	})
+	if !reached {
+		t.FailNow()
+	}
 }
 
 // newCAs replaces the CAs by those of another algorithm. With several API servers no request fails,
