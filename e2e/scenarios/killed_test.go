@@ -61,8 +61,8 @@ func (u *user) killInit(t *testing.T, after time.Duration) bool {
 const installedFiles = unitsFunction + `
 find /etc /opt /var/lib/muster /var/lib/kubelet/config.yaml -xdev \( -path '/var/lib/muster/history' -o -path '/var/lib/muster/undo' -o -path '/var/lib/muster/written' \) -prune -o ! -name '*-' -printf '%p %M %u %l\n'
 find /etc /opt /var/lib/kubelet/config.yaml -xdev -type f ! -name '*-' ! -name 10-muster.conflist -print0 | xargs -0 grep -LE 'BEGIN .*(CERTIFICATE|KEY)|LS0tLS1CRUdJTi|secret"?:' | xargs -d '\n' sha256sum
-# With --root, systemctl reads the files itself. A busy control plane takes longer for that than D-Bus waits.
-units --root=/ list-unit-files --state=enabled
+# With --root, systemctl reads the files itself, and does not depend on a busy systemd.
+systemctl --root=/ --no-legend list-unit-files --state=enabled || exit
 units list-units --plain --type=service,timer --state=active,failed 'muster*' 'kube*' 'etcd*' 'containerd*' 'flanneld*' | awk '{print $1, $3}'
 sysctl net.ipv4.ip_forward net.bridge.bridge-nf-call-iptables
 `

@@ -77,12 +77,13 @@ func TestUpgrade(t *testing.T) {
 // and continues after other failures, such as failed requests.
 func stage(t *testing.T, name string, run func(*testing.T)) {
 	t.Helper()
-	var reached bool
+	var unfinished bool // stays false for a subtest that -run leaves out
 	t.Run(name, func(t *testing.T) {
+		unfinished = true
 		run(t)
-		reached = true
+		unfinished = false
 	})
-	if !reached {
+	if unfinished {
 		t.FailNow()
 	}
 }
