@@ -32,78 +32,6 @@ const (
 	kernelRecipe = "3"
 )
 
-// sourceChange replaces a text that is in a file of the kernel's source once.
-type sourceChange struct{ file, before, after string }
-
-const (
-	userspaceSource = "arch/um/os-Linux/skas/process.c"
-	faultSource     = "arch/um/kernel/trap.c"
-)
-
-// faultAround allocates the pages behind one that was written to. How many is a parameter
-// of the kernel, for measurements of memory: /sys/module/kernel/parameters/fault_around.
-const faultAround = `static unsigned int around = 8;
-core_param(fault_around, around, uint, 0644);
-
-static void fault_around(struct vm_area_struct *vma, unsigned long address)
-{
-	unsigned long end = min3(vma->vm_end, (address & PMD_MASK) + PMD_SIZE,
-				 address + around * PAGE_SIZE);
-
-	while ((address += PAGE_SIZE) < end) {
-		if (!pte_none(*pte_offset_kernel(pmd_off(vma->vm_mm, address), address)))
-			return;
-		if (handle_mm_fault(vma, address, FAULT_FLAG_WRITE, NULL))
-			return;
-	}
-}
-`
-
-var sourceChanges = []sourceChange{
-	// The tap's descriptor must not survive the exec that is UML's reboot, or the
-	// new kernel finds the device busy and has no network (Linux 6.12 to at least
-	// 6.17).
-	{"arch/um/drivers/vector_user.c", "open(PATH_NET_TUN, O_RDWR)", "open(PATH_NET_TUN, O_RDWR | O_CLOEXEC)"},
-	// A process that is killed while it forks leaves a mark in place of the mappings that
-	// were not copied (kernel/fork.c, dup_mmap). exit_mmap stops there; UML took it for a
-	// pointer, and panicked.
-	{"arch/um/kernel/tlb.c", "um_tlb_mark_sync(mm, vma->vm_start, vma->vm_end);", `if (xa_is_zero(vma))
-			break;
-		else
-			um_tlb_mark_sync(mm, vma->vm_start, vma->vm_end);`},
-	// A page fault takes 0.1 ms where page tables are emulated: the process stops, UML
-	// maps the page, and the process stops again, for the host, when it uses the page.
-	// So the host maps a few pages at once, and a process that writes to new memory gets
-	// the pages behind it, too. That is a tenth of the time, and was the start of every
-	// large program.
-	{"arch/um/kernel/skas/stub.c", "MAP_SHARED | MAP_FIXED,", `MAP_SHARED | MAP_FIXED |
-					    (sc->mem.length <= 32 * 4096 ? MAP_POPULATE : 0),`},
-	{faultSource, "/*\n * Note this is constrained to return 0,", faultAround + "\n/*\n * Note this is constrained to return 0,"},
-	{faultSource, "	} while (!pte_present(*pte));\n	err = 0;\n", `	} while (!pte_present(*pte));
-	err = 0;
-	if (is_user && is_write && vma_is_anonymous(vma))
-		fault_around(vma, address & PAGE_MASK);
-`},
-	// UML sets a process' floating-point registers after every system call and
-	// page fault. The host allocates and maps memory for that (xstateregs_set),
-	// which was a quarter of all its work where page tables are emulated. So the
-	// registers are set only where they are not what the process has: known_fp
-	// holds what was last read from it.
-	{userspaceSource, "int userspace_pid[NR_CPUS];", `int userspace_pid[NR_CPUS];
-
-static struct { int pid; unsigned long fp[FP_SIZE]; } known_fp[256];
-#define KNOWN_FP(pid) (&known_fp[(pid) % 256])`},
-	{userspaceSource, "if (ptrace(PTRACE_SETOPTIONS, pid, NULL,", `KNOWN_FP(pid)->pid = 0;
-	if (ptrace(PTRACE_SETOPTIONS, pid, NULL,`},
-	{userspaceSource, "if (put_fp_registers(pid, regs->fp)) {", `if ((KNOWN_FP(pid)->pid != pid ||
-		     memcmp(KNOWN_FP(pid)->fp, regs->fp, sizeof(known_fp[0].fp))) &&
-		    put_fp_registers(pid, regs->fp)) {`},
-	{userspaceSource, "UPT_SYSCALL_NR(regs) = -1; /* Assume", `KNOWN_FP(pid)->pid = pid;
-		memcpy(KNOWN_FP(pid)->fp, regs->fp, sizeof(known_fp[0].fp));
-
-		UPT_SYSCALL_NR(regs) = -1; /* Assume`},
-}
-
 func kernelProduct(version string, say func(string)) product {
 	return product{
 		kind: "kernel",
@@ -155,17 +83,6 @@ func compileKernel(ctx context.Context, tree, fragment string, say func(string))
 		}
 	}
 	return nil
-}
-
-func replaceOnce(path, before, after string) error {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if n := strings.Count(string(data), before); n != 1 {
-		return fmt.Errorf("change %s: %q is there %d times, not once: the lab's code does not fit this kernel version", path, before, n)
-	}
-	return os.WriteFile(path, []byte(strings.Replace(string(data), before, after, 1)), 0o644)
 }
 
 // takeKernel moves out of the built tree what a lab needs.

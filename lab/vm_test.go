@@ -48,7 +48,7 @@ func TestVM(t *testing.T) {
 		name string
 		run  func(vm)
 	}{
-		{"kernel", vm.kernel}, {"identity", vm.identity}, {"units", vm.units},
+		{"kernel", vm.kernel}, {"clock", vm.clock}, {"identity", vm.identity}, {"units", vm.units},
 		{"up again", func(v vm) { v.upAgain(spec) }},
 		{"transfer", vm.transfer}, {"pause", vm.pause}, {"cut", vm.cut}, {"reboot", vm.reboot}, {"reboot by force", vm.rebootByForce},
 		{"stop", vm.stop}, {"kill", vm.kill}, {"erase", vm.erase}, {"lost process file", vm.lostProcessFile},
@@ -171,6 +171,25 @@ func (v vm) kernel() {
 	if links := v.run("w-1", "ip -br link | cut -d' ' -f1 | xargs"); links != "lo vec0" {
 		v.Errorf("devices of a new machine: %s", links)
 	}
+}
+
+// clock checks the time that programs compute without a system call: it is this computer's, and follows when it is set.
+func (v vm) clock() {
+	const date = "systemd-run --quiet --pipe -p SystemCallFilter=~clock_gettime date --rfc-3339=ns"
+	// The machine's clock is set at boot from this computer's, a moment after reading it.
+	const tolerance = 100 * time.Millisecond
+	check := func(ahead time.Duration) {
+		before := time.Now().Add(ahead - tolerance)
+		got, err := time.Parse("2006-01-02 15:04:05.999999999Z07:00", v.run("w-1", date))
+		if after := time.Now().Add(ahead + tolerance); err != nil || got.Before(before) || got.After(after) {
+			v.Errorf("got %v, %v; want a time between %v and %v", got, err, before, after)
+		}
+	}
+	check(0)
+	v.run("w-1", "date --set '1 hour'")
+	check(time.Hour)
+	v.run("w-1", "date --set '1 hour ago'")
+	check(0)
 }
 
 func (v vm) identity() {
