@@ -328,11 +328,16 @@ func (v vm) kill() {
 	}
 }
 
+// erase also cuts the power after the first boot, when the file system has committed its journal and not yet the contents of files.
 func (v vm) erase() {
 	v.run("w-1", "touch /root/kept && sync")
 	v.ok(v.lab.Erase(v.Context(), "w-1"))
 	v.ok(v.lab.Start(v.Context(), "w-1"))
-	v.run("w-1", "test ! -e /root/kept")
+	v.run("w-1", "test ! -e /root/kept && touch /root/new && sync /root/new")
+	v.ok(v.lab.Kill(v.Context(), "w-1"))
+	ctx, cancel := context.WithTimeout(v.Context(), 5*time.Minute)
+	defer cancel()
+	v.ok(v.lab.Start(ctx, "w-1"))
 }
 
 // lostProcessFile: a muster that was killed between the start of a machine and
