@@ -138,13 +138,6 @@ func (d dialErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// starved reports whether a few requests have failed, all by the fixed 5 seconds of agnhost's client, and the pods share the
-// only CPU of their machines with control planes. A pod without requests gets almost none of it while a service starts.
-func (k kubeadmCluster) starved(o outage.Outage) bool {
-	other := func(failure string) bool { return !strings.Contains(failure, "Client.Timeout exceeded") }
-	return strings.HasPrefix(k.client, "cp-") && 50*len(o.Failed) < o.Answered && !slices.ContainsFunc(o.Failed, other)
-}
-
 // underTraffic counts the requests that fail and the pods that restart, while muster is killed once.
 func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 	before := k.containers(t, u)
@@ -164,10 +157,7 @@ func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: dialErrors{&http.Transport{
 		DisableKeepAlives: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return u.lab.Dial(ctx, to) },
 	}}}
-	loads.Go(func() {
-		o := outage.Load(ctx, client, k.byName(), 3)
-		report("a pod, to the Service by name", o, k.starved(o))
-	})
+	loads.Go(func() { report("a pod, to the Service by name", outage.Load(ctx, client, k.byName(), 3), false) })
 
 	outages, err := outage.During(t.Context(), []*outage.Writer{writer}, func() error {
 		k.killed(t, u)
