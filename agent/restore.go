@@ -65,7 +65,9 @@ func (a *Agent) restore(ctx context.Context, b Before) error {
 		}
 		return os.WriteFile(path, []byte(b.Value), 0o644)
 	case step.TouchUser:
-		return a.removeUser(ctx, b)
+		if !b.Existed {
+			return step.RemoveUser(ctx, a.Host, b.Name)
+		}
 	case step.TouchUnit:
 		return nil // see startUnits
 	}
@@ -97,18 +99,6 @@ func (a *Agent) moveBack(b Before) error {
 	err := step.Return(a.Host, b.Name)
 	if errors.Is(err, step.ErrTaken) {
 		a.notef("%s was not restored from %s: another file has its path now", b.Name, step.AsidePath(b.Name))
-		return nil
-	}
-	return err
-}
-
-func (a *Agent) removeUser(ctx context.Context, b Before) error {
-	if b.Existed {
-		return nil
-	}
-	_, err := a.Host.Exec.Run(ctx, nil, "userdel", b.Name)
-	var exit interface{ ExitCode() int }
-	if errors.As(err, &exit) && exit.ExitCode() == 6 { // userdel(8): no such user
 		return nil
 	}
 	return err

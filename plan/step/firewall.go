@@ -212,7 +212,7 @@ func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string) e
 			return err
 		}
 		for _, argv := range commands {
-			if _, err := h.Exec.Run(ctx, nil, argv...); err != nil {
+			if err := runToEnd(ctx, h, argv...); err != nil {
 				return err
 			}
 		}

@@ -77,15 +77,14 @@ func (p PolicyModule) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	// The kernel need not load the policy again: it does not know file contexts.
-	_, err := h.Exec.Run(ctx, nil, "semodule", "--noreload", "--install", PolicyModulePath)
-	return err
+	return runToEnd(ctx, h, "semodule", "--noreload", "--install", PolicyModulePath)
 }
 
 // RemovePolicyModule undoes PolicyModule.
 func RemovePolicyModule(ctx context.Context, h *host.Host) error {
 	installed, err := PolicyModule{}.installed(h)
 	if installed {
-		_, err = h.Exec.Run(ctx, nil, "semodule", "--noreload", "--remove", "muster")
+		err = runToEnd(ctx, h, "semodule", "--noreload", "--remove", "muster")
 	}
 	return err
 }

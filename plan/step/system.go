@@ -96,32 +96,6 @@ func (m Module) Do(ctx context.Context, h *host.Host) error {
 	return nil
 }
 
-// User creates a system user for services, without a shell and a home directory.
-type User struct{ Name string }
-
-var _ = declare[User]("user", stays)
-
-func (u User) String() string { return "user " + u.Name }
-
-// Touches returns the user.
-func (u User) Touches() []Touch { return []Touch{{Kind: TouchUser, Name: u.Name}} }
-
-// Done reports whether the user exists.
-func (u User) Done(_ context.Context, h *host.Host) (bool, error) {
-	_, known, err := h.User(u.Name)
-	return known, err
-}
-
-// Do creates the user and a group of the same name.
-func (u User) Do(ctx context.Context, h *host.Host) error {
-	if _, known, err := h.User(u.Name); known || err != nil {
-		return err
-	}
-	_, err := h.Exec.Run(ctx, nil, "useradd", "--system", "--user-group", "--no-create-home",
-		"--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", u.Name)
-	return err
-}
-
 // bootTime returns the time when the kernel started (btime of /proc/stat, in seconds).
 func bootTime(h *host.Host) (time.Time, error) {
 	stat, err := os.ReadFile(h.Path("/proc/stat"))
