@@ -145,6 +145,9 @@ var faults = FaultTable{
 		"`muster apply HOST` lets it join again"},
 	{"kubelet-silent", "kubelet", "a node does not appear in `kubectl get nodes`, or stays NotReady",
 		"correct what the kubelet reports above; then run the same command again"},
+	{"kubelet-unreached", "kubelet", "`kubectl logs`, `exec` and `port-forward` fail for the pods of a node that is Ready",
+		"let the control planes connect to its port 10250: `muster check` shows blocked ports, `muster apply` restores muster's firewall rules, " +
+			"and `firewall-cmd --reload` those that were removed only at runtime. For an error of TLS, see `journalctl -u kubelet`"},
 	{"cri-silent", "CRI", "`kubectl` shows pods as Running, but none starts, ends or can be entered",
 		"`systemctl restart containerd` (containers continue); if it still does not answer, see `journalctl -u containerd`"},
 	{"cni-missing", "CNI", "a node stays NotReady with \"cni plugin not initialized\"",

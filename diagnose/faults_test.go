@@ -44,6 +44,9 @@ func rows() []row {
 		}},
 		{fault: "not-installed", find: func(*world) *diagnose.Finding { return diagnose.NotInstalled() }},
 		{fault: "node-absent", find: func(*world) *diagnose.Finding { return diagnose.Absent("w-1") }},
+		{fault: "kubelet-unreached", find: func(*world) *diagnose.Finding {
+			return diagnose.KubeletUnreached([]string{"from cp-1: dial tcp 192.0.2.12:10250: connect: no route to host"})
+		}},
 		{fault: "other-release", find: func(*world) *diagnose.Finding { return diagnose.OtherRelease() }},
 		{fault: "other-version", find: func(w *world) *diagnose.Finding {
 			w.API.Put("/api/v1/nodes/w-2", `{"status": {"nodeInfo": {"kubeletVersion": "v1.36.8"}}}`)
@@ -163,7 +166,7 @@ const preface = `# Troubleshooting: what you see, what muster says, what to do
 
 ` + "`muster status`" + ` starts a pod on every node and tries from there what users need: the pods of the other nodes, the API, a name.
 Through the API it creates a pod in the namespace default as a dry run, and in kube-system a ReplicaSet without replicas and a pod that fits no node. The controller
-and the scheduler have to act on these, which are then deleted; one Event FailedScheduling stays.
+and the scheduler have to act on these, which are then deleted; one Event FailedScheduling stays. Each API server has to reach the kubelet of each ready node.
 When a step of ` + "`init`, `join` or `apply`" + ` is not done in time, muster follows the chain from the unit to the name (unit, balancer,
 socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS) and shows the first broken link with that link's own evidence. Both speak of the
 faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one; this page is written by them.

@@ -96,6 +96,11 @@ func Absent(node string) *Finding {
 	return found("node-absent", fmt.Sprintf("the cluster has no node %s, although its services run", node))
 }
 
+// KubeletUnreached is the finding that API servers cannot use a node's kubelet, with the error of each.
+func KubeletUnreached(errors []string) *Finding {
+	return found("kubelet-unreached", "an API server does not reach its kubelet", errors...)
+}
+
 // OtherMark is the finding that a machine's mark does not fit the inventory or this muster; nil without an error.
 func OtherMark(err error) *Finding {
 	if err == nil {

@@ -88,6 +88,9 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 	case strings.HasPrefix(c.Path, "/readyz"):
 		return []byte("ok"), nil
 	}
+	if node, is := strings.CutSuffix(c.Path, "/proxy/healthz/ping"); is {
+		return m.fleet.byName[path.Base(node)].ping()
+	}
 	api := m.fleet.api
 	at, query, _ := strings.Cut(c.Path, "?")
 	values, _ := url.ParseQuery(query)
@@ -110,6 +113,14 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 		node.reported = ""
 	}
 	return body, err
+}
+
+// ping is the machine's kubelet, as the API server passes its answer on. m may be nil.
+func (m *Machine) ping() ([]byte, error) {
+	if m == nil || !m.active(templates.KubeletService) {
+		return nil, &host.StatusError{Code: http.StatusServiceUnavailable, Message: "error trying to reach service: connection refused"}
+	}
+	return []byte("ok"), nil
 }
 
 // available adds the status of a workload whose pods run.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/templates"
 )
 
 // TestSystems has each system of the lab as a control plane and as a worker.
@@ -44,6 +45,8 @@ func TestSystems(t *testing.T) {
 				{"protections are on", s.protected},
 				{"second apply writes nothing", s.unchanged},
 				{"closed directories are repaired", s.modesRepaired},
+				{"a missing group is added", s.groupRepaired},
+				{"status finds a blocked kubelet", s.blockKubelet},
 				{"firewalls are reloaded", s.reloadFirewalls},
 				{"services are restarted", s.restartServices},
 				{"reboot", s.rebootAll},
@@ -253,5 +256,27 @@ func (s servers) leave(t *testing.T) {
 		if denied := difference(m.denied, s.on(t, m.Name, denials)+"\n"); denied != "" {
 			t.Errorf("%s has denied:\n%s", m.Name, denied)
 		}
+	}
+}
+
+// groupRepaired leaves a user as a useradd does that has lost power between its files.
+func (s servers) groupRepaired(t *testing.T) {
+	const entry = "getent group " + templates.BalancerUser
+	before := s.on(t, "w-1", entry)
+	s.on(t, "w-1", "groupdel --force "+templates.BalancerUser)
+	s.muster(t, "apply")
+	if after := s.on(t, "w-1", entry); after != before {
+		t.Errorf("got %s, want %s", after, before)
+	}
+}
+
+// blockKubelet rejects the API server's connections to a node, which stays Ready.
+func (s servers) blockKubelet(t *testing.T) {
+	s.on(t, "w-1", `nft 'add table inet blocked; add chain inet blocked input { type filter hook input priority -10; }; `+
+		`add rule inet blocked input ip saddr 10.77.0.11 tcp dport 10250 reject with tcp reset'`)
+	r := s.run(t, "muster", "", "status")
+	s.on(t, "w-1", "nft delete table inet blocked")
+	if t.Log(r); r.code != 1 || strings.Count(r.stdout, "does not reach its kubelet") != 1 {
+		t.Error("want exit code 1, and the finding for one host")
 	}
 }

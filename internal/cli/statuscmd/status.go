@@ -34,7 +34,8 @@ func NewStatusCommand() *cobra.Command {
 		Long: "Show whether the cluster is healthy and would survive the loss of a control plane now, and how\n" +
 			"etcd, the API servers and the hosts are. On each node a pod is started and taken away again,\n" +
 			"and what pods need is tried from there: pods of other nodes, the API, DNS.\n" +
-			"Through the API it tests a write, the admission of a pod, a controller and the scheduler.\n" +
+			"Through the API it tests a write, the admission of a pod, a controller, the scheduler\n" +
+			"and the connections to the kubelets.\n" +
 			"The exit code is 0 if all is well and 1 if not; docs/troubleshooting.md explains what is found.",
 		SuggestFor: []string{"get", "health"},
 		RunE:       o.RunE(session.Visits, o.run),

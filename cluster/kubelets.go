@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/kube"
+)
+
+const (
+	// kubeletTimeout is how long an API server may take for a kubelet's answer. Behind a firewall that drops
+	// packets there is none.
+	kubeletTimeout = 15 * time.Second
+	kubeletsAtOnce = 100 // requests, of all API servers together
+)
+
+// unreachedKubelets has each API server connect to the kubelet of each ready node, as for `kubectl logs`, and
+// returns the failures by node. A node is ready without that: it only needs the other direction.
+func (l *look) unreachedKubelets(ctx context.Context) map[string][]string {
+	agents, ok := l.hosts.(getter)
+	if !ok {
+		return nil
+	}
+	var mu sync.Mutex
+	failures := map[string][]string{}
+	var requests errgroup.Group
+	requests.SetLimit(kubeletsAtOnce)
+	begun := time.Now()
+	for _, h := range l.cluster.Nodes() {
+		if time.Since(begun) > podTime { // hundreds have timed out, and are reported
+			break
+		}
+		if !l.nodes[h.Name].Ready() {
+			continue
+		}
+		for server := range l.servers {
+			requests.Go(func() error {
+				if err := l.reachKubelet(ctx, agents, server, h.Name); err != nil {
+					mu.Lock()
+					defer mu.Unlock()
+					failures[h.Name] = append(failures[h.Name], fmt.Sprintf("from %s: %v", server, err))
+				}
+				return nil
+			})
+		}
+	}
+	_ = requests.Wait() // none returns an error
+	return failures
+}
+
+// reachKubelet returns nil also if the control plane cannot be asked, which other findings report.
+func (l *look) reachKubelet(ctx context.Context, agents getter, server, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, kubeletTimeout)
+	defer cancel()
+	_, err := agents.Get(ctx, server, l.cluster.AsAdmin(), kube.Nodes+"/"+node+"/proxy/healthz/ping")
+	switch {
+	case errtree.Has[*protocol.RemoteError](err):
+		return err
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return fmt.Errorf("no answer within %s", kubeletTimeout)
+	}
+	return nil
+}
+
+// explainKubelets adds the failures of unreachedKubelets, unless the host or its units are down.
+func (l *look) explainKubelets(failures map[string][]string) {
+	for name, lines := range failures {
+		if h := l.host(name); h.Asked && len(h.Units) == 0 {
+			h.found(diagnose.KubeletUnreached(slices.Sorted(slices.Values(lines))))
+		}
+	}
+}
