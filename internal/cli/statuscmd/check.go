@@ -85,8 +85,8 @@ func (o *checkOptions) check(ctx context.Context, c *session.Session, hosts []st
 	}
 	asked := slices.Sorted(maps.Keys(have.Facts))
 	if !o.Output.Structured() {
-		err = printWays(c.Out, asked, have.Tried, have.Blocked)
 		fmt.Fprint(c.Out, firewallNote(c.Inventory, have))
+		err = printWays(c.Out, asked, have.Tried, have.Blocked)
 	}
 	answered := slices.DeleteFunc(asked, func(name string) bool { return !slices.Contains(hosts, name) })
 	err = errors.Join(err, printCheck(c.Out, o.Output, len(answered), len(hosts), findings), have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...))
