@@ -25,9 +25,21 @@ const (
 	kubeletsAtOnce = 100 // requests, of all API servers together
 )
 
-// unreachedKubelets has each API server connect to the kubelet of each ready node, as for `kubectl logs`, and
+// runningKubelets returns the ready nodes whose hosts answer and run all their units. A node stays ready for
+// some time after its host has stopped.
+func (l *look) runningKubelets() []string {
+	var nodes []string
+	for _, h := range l.status.Hosts {
+		if h.Asked && len(h.Units) == 0 && l.nodes[h.Name].Ready() {
+			nodes = append(nodes, h.Name)
+		}
+	}
+	return nodes
+}
+
+// unreachedKubelets has each API server connect to the kubelet of each node, as for `kubectl logs`, and
 // returns the failures by node. A node is ready without that: it only needs the other direction.
-func (l *look) unreachedKubelets(ctx context.Context) map[string][]string {
+func (l *look) unreachedKubelets(ctx context.Context, nodes []string) map[string][]string {
 	agents, ok := l.hosts.(getter)
 	if !ok {
 		return nil
@@ -37,19 +49,16 @@ func (l *look) unreachedKubelets(ctx context.Context) map[string][]string {
 	var requests errgroup.Group
 	requests.SetLimit(kubeletsAtOnce)
 	begun := time.Now()
-	for _, h := range l.cluster.Nodes() {
+	for _, node := range nodes {
 		if time.Since(begun) > podTime { // hundreds have timed out, and are reported
 			break
 		}
-		if !l.nodes[h.Name].Ready() {
-			continue
-		}
 		for server := range l.servers {
 			requests.Go(func() error {
-				if err := l.reachKubelet(ctx, agents, server, h.Name); err != nil {
+				if err := l.reachKubelet(ctx, agents, server, node); err != nil {
 					mu.Lock()
 					defer mu.Unlock()
-					failures[h.Name] = append(failures[h.Name], fmt.Sprintf("from %s: %v", server, err))
+					failures[node] = append(failures[node], fmt.Sprintf("from %s: %v", server, err))
 				}
 				return nil
 			})
@@ -73,11 +82,9 @@ func (l *look) reachKubelet(ctx context.Context, agents getter, server, node str
 	return nil
 }
 
-// explainKubelets adds the failures of unreachedKubelets, unless the host or its units are down.
+// explainKubelets adds the failures of unreachedKubelets to their hosts.
 func (l *look) explainKubelets(failures map[string][]string) {
 	for name, lines := range failures {
-		if h := l.host(name); h.Asked && len(h.Units) == 0 {
-			h.found(diagnose.KubeletUnreached(slices.Sorted(slices.Values(lines))))
-		}
+		l.host(name).found(diagnose.KubeletUnreached(slices.Sorted(slices.Values(lines))))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/cluster"
@@ -45,14 +46,19 @@ func TestStatusFindsUnreachedKubelets(t *testing.T) {
 	for name, c := range map[string]struct {
 		hosts proxying
 		want  string
+		waits bool // for the timeout of the request
 	}{
-		"rejected":         {proxying{healthy(), rejected}, "false w-1 kubelet-unreached [from cp-1: no route to host]"},
-		"dropped":          {proxying{healthy(), nil}, "false w-1 kubelet-unreached [from cp-1: no answer within 15s]"},
-		"kubelet stopped":  {proxying{stopped, rejected}, "false"},
-		"server not asked": {proxying{healthy(), pool.ErrNotConnected}, "true"},
+		"rejected":         {proxying{healthy(), rejected}, "false w-1 kubelet-unreached [from cp-1: no route to host]", false},
+		"dropped":          {proxying{healthy(), nil}, "false w-1 kubelet-unreached [from cp-1: no answer within 15s]", true},
+		"kubelet stopped":  {proxying{stopped, nil}, "false", false},
+		"server not asked": {proxying{healthy(), pool.ErrNotConnected}, "true", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
 			st, err := cluster.Look(t.Context(), inv, c.hosts)
+			if took := time.Since(begun); (took >= 15*time.Second) != c.waits {
+				t.Errorf("%s: took %s on the fake clock", name, took)
+			}
 			got := fmt.Sprint(st.Healthy)
 			for _, h := range st.Hosts {
 				for _, f := range h.Findings {

@@ -133,8 +133,8 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts) (Status, er
 	// Not before the API has answered: on a small machine the start of a pod keeps
 	// it from that for long.
 	l.each(func(i int, h *Host) { l.start(ctx, i, h) })
-	unreached := make(chan map[string][]string, 1)
-	go func() { unreached <- l.unreachedKubelets(ctx) }()
+	kubelets, unreached := l.runningKubelets(), make(chan map[string][]string, 1)
+	go func() { unreached <- l.unreachedKubelets(ctx, kubelets) }()
 	l.each(func(i int, h *Host) { l.reach(ctx, i, h, aims) })
 	l.each(func(_ int, h *Host) { l.end(ctx, h) }) // when no other host needs them any more
 	l.registered()
