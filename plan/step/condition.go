@@ -232,8 +232,7 @@ func (p Healthy) Done(ctx context.Context, h *host.Host) (bool, error) {
 		return true, nil
 	}
 	_, err := h.Exec.Run(ctx, nil, p.Argv...)
-	var exit interface{ ExitCode() int }
-	if errors.As(err, &exit) {
+	if exitCode(err) != 0 {
 		return false, fmt.Errorf("not yet: %w", err)
 	}
 	return err == nil, err

@@ -4,6 +4,7 @@ package step
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/muster-project/muster/host"
@@ -19,4 +20,13 @@ func runToEnd(ctx context.Context, h *host.Host, argv ...string) error {
 	defer cancel()
 	_, err := h.Exec.Run(ctx, nil, argv...)
 	return err
+}
+
+// exitCode returns the code of the program whose failure err reports, and 0 for any other error.
+func exitCode(err error) int {
+	var exit interface{ ExitCode() int }
+	if !errors.As(err, &exit) {
+		return 0
+	}
+	return exit.ExitCode()
 }

@@ -78,8 +78,7 @@ func (m MemberAbsent) whatIf(ctx context.Context, h *host.Host) (etcd.WhatIf, er
 func whatIf[T any](ctx context.Context, h *host.Host, change ...string) (T, error) {
 	var answer T
 	out, err := h.Exec.Run(ctx, nil, append(memberCommand("what-if"), append(change, "-o", "json")...)...)
-	var exit interface{ ExitCode() int }
-	if err != nil && (!errors.As(err, &exit) || exit.ExitCode() != etcd.ExitRefused) {
+	if err != nil && exitCode(err) != etcd.ExitRefused {
 		return answer, err
 	}
 	err = json.Unmarshal(out, &answer)

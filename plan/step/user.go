@@ -57,8 +57,7 @@ func (u User) Do(ctx context.Context, h *host.Host) error {
 // RemoveUser undoes User. A user that does not exist is no error.
 func RemoveUser(ctx context.Context, h *host.Host, name string) error {
 	err := runToEnd(ctx, h, "userdel", name)
-	var exit interface{ ExitCode() int }
-	if errors.As(err, &exit) && exit.ExitCode() == 6 { // userdel(8): no such user
+	if exitCode(err) == 6 { // userdel(8): no such user
 		return nil
 	}
 	return err
