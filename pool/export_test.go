@@ -12,3 +12,5 @@ var Watch = watch
 func (p *Pool) Sent() int64 { return p.Transfers().Sent }
 
 const SumScript = sumScript
+
+var WhileBooting = whileBooting

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
@@ -74,12 +75,22 @@ func (c *Conn) returned(ctx context.Context, report func(waitsFor string)) (next
 		if failed == nil || errors.As(failed, &other) || errors.As(failed, &sudo) && sudo.Refusal == ssh.WrongPassword {
 			return "", failed
 		}
-		return failed.Error(), nil
+		return whileBooting(failed), nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("it has not returned from its reboot: %w", err)
 	}
 	return next, nil
+}
+
+// whileBooting describes a failed connection to a host that reboots. That it does not answer yet is expected, so
+// the error's advice about sshd and firewalls is left out.
+func whileBooting(err error) string {
+	e, is := errors.AsType[*ssh.UnreachableError](err)
+	if is && !e.Hop && slices.Contains([]ssh.Reason{ssh.Refused, ssh.Timeout, ssh.NoRoute, ssh.Closed}, e.Reason) {
+		return fmt.Sprintf("SSH at %s is not up: %s", e.Address, e.Reason)
+	}
+	return err.Error()
 }
 
 // forgetLost closes the connections to a host if muster-node's was lost or could not be opened, so

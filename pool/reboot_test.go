@@ -3,6 +3,7 @@
 package pool_test
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/remote/ssh"
 )
 
 // A host is rebooted once its muster-node answers from another boot. Until then the step is repeated,
@@ -131,5 +134,22 @@ func TestRebootOfAnAgent(t *testing.T) {
 	err = a.Apply(t.Context(), step.List{step.Reboot{Run: "1"}}, false, func(e step.Event) { states = append(states, e.State) })
 	if err != nil || !slices.Equal(states, []step.State{step.Unchanged}) {
 		t.Errorf("second time: %v, %v", states, err)
+	}
+}
+
+// A host that reboots is expected not to answer; any other failure keeps its advice.
+func TestWaitForRebootGivesNoAdviceAboutSSH(t *testing.T) {
+	closed := &ssh.UnreachableError{Address: "192.0.2.1:22", Reason: ssh.Closed, Err: io.EOF}
+	if got, want := pool.WhileBooting(fmt.Errorf("w-1: %w", closed)), "SSH at 192.0.2.1:22 is not up: closed before the login"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, err := range []error{
+		&ssh.UnreachableError{Address: "192.0.2.2:22", Hop: true, Reason: ssh.Refused, Err: io.EOF},
+		&ssh.UnreachableError{Address: "192.0.2.1:22", Reason: ssh.SlowAgent, Err: io.EOF},
+		io.ErrUnexpectedEOF,
+	} {
+		if got := pool.WhileBooting(err); got != err.Error() {
+			t.Errorf("got %q, want %q", got, err)
+		}
 	}
 }
