@@ -3,6 +3,7 @@
 package phases
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"path"
 
@@ -75,10 +76,20 @@ func (c Cluster) KubernetesPrograms(names ...string) (Programs, error) {
 // releases is the directory with all versions of an artifact.
 func releases(a bundle.Artifact) string { return path.Join(templates.ReleasesDir, a.Name) }
 
+// release is the directory of one version. All its files share it: they are linked one after the other, and
+// step.OldVersions would delete directories with those that are still to come.
+func release(a bundle.Artifact) string {
+	sum := a.Files[0].SHA256
+	for _, f := range a.Files[1:] {
+		sum = fmt.Sprintf("%x", sha256.Sum256([]byte(sum+f.SHA256)))
+	}
+	return path.Join(releases(a), fmt.Sprintf("%s-%.12s", a.Version, sum))
+}
+
 // add adds a file that is linked as a program of a name. SELinux lets systemd start what is
 // in a directory called bin.
 func (p *Programs) add(a bundle.Artifact, f bundle.File, name string) {
-	staged := path.Join(releases(a), fmt.Sprintf("%s-%.12s", a.Version, f.SHA256), "bin", f.Name)
+	staged := path.Join(release(a), "bin", f.Name)
 	install := step.Install{Path: staged, Mode: 0o755, Blob: blob(f)}
 	if len(p.Stage) == 0 || p.Stage[len(p.Stage)-1] != step.Step(install) {
 		p.Stage = append(p.Stage, install)

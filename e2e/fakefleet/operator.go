@@ -39,6 +39,8 @@ type Shape struct {
 	ControlPlanes, Workers int
 	// Kubernetes is the version; empty is that of the minor release before the newest.
 	Kubernetes string
+	// ReleaseFiles gives the bundle a file for each program of Kubernetes, as `muster bundle patch` does.
+	ReleaseFiles bool
 	// Build distinguishes bundles: all programs but Kubernetes differ between two numbers.
 	Build int
 	// Release is the version of muster that the bundle is of; empty is none.
@@ -60,7 +62,7 @@ func (f *Fleet) KnownHostsPath() string { return filepath.Join(f.options.Dir, "k
 
 // BundlePath returns the directory of the bundle. Its programs are text.
 func (f *Fleet) BundlePath() string {
-	return filepath.Join(f.options.Bundles, fmt.Sprintf("%s-%d-%d", f.shape.Kubernetes, f.shape.Build, f.shape.Padding)+f.shape.Release)
+	return filepath.Join(f.options.Bundles, fmt.Sprintf("%s-%d-%d-%t", f.shape.Kubernetes, f.shape.Build, f.shape.Padding, f.shape.ReleaseFiles)+f.shape.Release)
 }
 
 // Env returns the variables with which the program muster uses this fleet, and none of the user's files.
@@ -110,6 +112,9 @@ func writeBundle(dir string, s Shape) error {
 		return err
 	}
 	catalogue := phasestest.Built()
+	if s.ReleaseFiles {
+		catalogue = phasestest.Released()
+	}
 	var all []bundle.Artifact
 	for _, name := range slices.Sorted(maps.Keys(catalogue)) {
 		a := catalogue[name]

@@ -14,8 +14,10 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/internal/catest"
+	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/templates"
 )
 
 func newChanging(t *testing.T, s fakefleet.Shape) changing {
@@ -132,5 +134,19 @@ func TestFileThatLeftTheInventory(t *testing.T) {
 	f.reaches(cluster.Remove{Hosts: []string{"w-1"}, Drain: leave.Drain{Timeout: time.Minute}}, "")
 	if text, err := os.ReadFile(own); string(text) != "of an administrator" {
 		t.Errorf("after the reset: %q, %v", text, err)
+	}
+}
+
+// The programs of a version are linked one after the other, and each link is followed by the removal of old versions.
+func TestSeparateProgramsOfKubernetes(t *testing.T) {
+	shape := fakefleet.Shape{ControlPlanes: 1, Workers: 1, ReleaseFiles: true}
+	f := newChanging(t, shape)
+	f.reaches(cluster.Converge{}, "")
+	f.drifts("none")
+	shape.Kubernetes = kubernetes.Newest().Version
+	f.must(f.Describe(shape))
+	f.reaches(cluster.Converge{}, "")
+	if kept, err := filepath.Glob(f.Machine("cp-1").Root + templates.ReleasesDir + "/kubernetes/*/bin/kube-scheduler"); len(kept) != 2 {
+		t.Errorf("the scheduler's versions are %q, want this one and the former: %v", kept, err)
 	}
 }

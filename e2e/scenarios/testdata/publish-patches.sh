@@ -9,11 +9,16 @@ renumber() { # FILE VERSION replaces the number of the patch release before, whi
 }
 
 renumber bin/kubernetes "$2"
+renumber bin/kubelet "$2"
 dir=$1/dl.k8s.io/release/v$2/bin/linux/amd64
 mkdir -p "$dir"
 for name in kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl; do
-  ln bin/kubernetes "$dir/$name"
-  sha256sum bin/kubernetes | cut -c 1-64 | tr -d '\n' >"$dir/$name.sha256"
+  case $name in # files with checksums of their own, as in a release
+  kube-controller-manager | kube-scheduler) echo $name | cat bin/kubernetes - >"$dir/$name" ;;
+  kubelet) ln bin/kubelet "$dir/$name" ;;
+  *) ln bin/kubernetes "$dir/$name" ;;
+  esac
+  sha256sum "$dir/$name" | cut -c 1-64 | tr -d '\n' >"$dir/$name.sha256"
 done
 
 renumber bin/containerd "$3"
