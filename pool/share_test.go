@@ -40,6 +40,9 @@ type swarm struct {
 	logged  atomic.Int32
 }
 
+// swarms gives each one a subnet of its own, as they run at the same time.
+var swarms atomic.Uint32
+
 // newSwarm returns cp-1 and workers, which have muster-node already.
 func newSwarm(t testing.TB, workers int) *swarm {
 	t.Helper()
@@ -51,7 +54,7 @@ func newSwarm(t testing.TB, workers int) *swarm {
 	s.Bundle = s.bundle(t)
 	s.Inventory.ShareBundle, s.PeerTimeout = inventory.ShareAlways, time.Minute
 	s.SSH.Logf = func(string, ...any) { s.logged.Add(1) }
-	subnet := []byte(rand.Text()) // other tests may run at the same time
+	subnet := [2]byte{128 | byte(os.Getpid()), byte(swarms.Add(1))}
 	for i, name := range s.names {
 		s.Inventory.Hosts[i].Address = netip.AddrFrom4([4]byte{127, subnet[0], subnet[1], byte(1 + i)})
 		s.machines[name].put(t, templates.BinDir+"/muster-node", s.content["muster-node"])
