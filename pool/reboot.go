@@ -66,16 +66,16 @@ func (c *Conn) returned(ctx context.Context, report func(waitsFor string)) (next
 	case <-timer.C:
 		return nil, fmt.Errorf("it has not shut down within %s: `systemctl list-jobs` on the host lists what it waits for", shutdownTimeout)
 	}
-	err = poll.Within(ctx, bootTimeout, report, func(ctx context.Context) (string, error) {
+	var failed error
+	err = poll.Within(ctx, bootTimeout, func(string) { report(whileBooting(failed)) }, func(ctx context.Context) (string, error) {
 		c.pool.forgetLost(c.name)
-		var failed error
 		next, failed = c.pool.Host(ctx, c.name)
 		var other *ssh.HostKeyChangedError
 		var sudo *ssh.SudoError // a password that was refused is not sent again
 		if failed == nil || errors.As(failed, &other) || errors.As(failed, &sudo) && sudo.Refusal == ssh.WrongPassword {
 			return "", failed
 		}
-		return whileBooting(failed), nil
+		return failed.Error(), nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("it has not returned from its reboot: %w", err)
@@ -84,7 +84,7 @@ func (c *Conn) returned(ctx context.Context, report func(waitsFor string)) (next
 }
 
 // whileBooting describes a failed connection to a host that reboots. That it does not answer yet is expected, so
-// the error's advice about sshd and firewalls is left out.
+// the error's advice about sshd and firewalls is left for the timeout.
 func whileBooting(err error) string {
 	e, is := errors.AsType[*ssh.UnreachableError](err)
 	if is && !e.Hop && slices.Contains([]ssh.Reason{ssh.Refused, ssh.Timeout, ssh.NoRoute, ssh.Closed}, e.Reason) {
