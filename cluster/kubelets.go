@@ -30,7 +30,7 @@ const (
 func (l *look) runningKubelets() []string {
 	var nodes []string
 	for _, h := range l.status.Hosts {
-		if h.Asked && len(h.Units) == 0 && l.nodes[h.Name].Ready() {
+		if h.Asked && h.Node != "-" && len(h.Units) == 0 && l.nodes[h.Name].Ready() {
 			nodes = append(nodes, h.Name)
 		}
 	}
