@@ -125,11 +125,24 @@ func (b *Bundle) Artifacts() []Artifact { return slices.Clone(b.artifacts) }
 // Lookup returns the artifact with the name. If there is none, the error suggests
 // the most similar names.
 func (b *Bundle) Lookup(name string) (Artifact, error) {
-	var names []string
 	for _, a := range b.artifacts {
 		if a.Name == name {
 			return a, nil
 		}
+	}
+	return Artifact{}, missingError{b, name}
+}
+
+// missingError searches for similar names only when it is read: plans look for optional artifacts once for each host.
+type missingError struct {
+	bundle *Bundle
+	name   string
+}
+
+func (e missingError) Error() string {
+	b, name := e.bundle, e.name
+	var names []string
+	for _, a := range b.artifacts {
 		names = append(names, a.Name)
 	}
 	hint := "it is empty"
@@ -140,7 +153,7 @@ func (b *Bundle) Lookup(name string) (Artifact, error) {
 	if b.Packed() {
 		advice = "use another bundle"
 	}
-	return Artifact{}, fmt.Errorf("bundle %s has no artifact %q (%s); %s", b.path, name, hint, advice)
+	return fmt.Sprintf("bundle %s has no artifact %q (%s); %s", b.path, name, hint, advice)
 }
 
 // OpenBlob opens a stored blob, zstd-compressed, by its digest in hex. It does

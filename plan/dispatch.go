@@ -116,10 +116,16 @@ func newRun(r *Runner, p Plan) *run {
 // no more tasks, and waits for the running ones.
 func (r *run) dispatch(ctx context.Context) {
 	returned := make(chan *state)
+	var ended []*state // of Runner.Done: a thousand hosts have too many for a goroutine each
 	running := 0
 	start := func(at place) {
 		for _, s := range r.next(at) {
 			running++
+			if r.runner.Done[s.task.ID()] {
+				r.task(ctx, s)
+				ended = append(ended, s)
+				continue
+			}
 			go func() {
 				r.task(ctx, s)
 				returned <- s
@@ -130,7 +136,12 @@ func (r *run) dispatch(ctx context.Context) {
 		start(at)
 	}
 	for running > 0 {
-		s := <-returned
+		var s *state
+		if len(ended) > 0 {
+			s, ended = ended[0], ended[1:]
+		} else {
+			s = <-returned
+		}
 		running--
 		touched := r.end(s)
 		if ctx.Err() != nil {

@@ -70,7 +70,7 @@ echo "$sum"`
 const maxSumLine = 256
 
 func (p *Pool) compareNode(ctx context.Context, link *ssh.Conn) (node, error) {
-	programs := p.nodePrograms()
+	programs := nodePrograms(p.Bundle)
 	var sums []string
 	for _, file := range programs {
 		sums = append(sums, file.SHA256)
@@ -128,14 +128,8 @@ func nodeFor(ctx context.Context, link *ssh.Conn, programs map[string]bundle.Fil
 	return file, nil // without a name if the bundle has none at all, which upload reports
 }
 
-// nodePrograms returns the bundle's muster-node for each architecture that it has one for. It looks only once: for
-// each architecture that is missing, Lookup searches for similar names.
-func (p *Pool) nodePrograms() map[string]bundle.File {
-	p.lookup.Do(func() { p.programs = nodeProgramsOf(p.Bundle) })
-	return p.programs
-}
-
-func nodeProgramsOf(b *bundle.Bundle) map[string]bundle.File {
+// nodePrograms returns the bundle's muster-node for each architecture that it has one for.
+func nodePrograms(b *bundle.Bundle) map[string]bundle.File {
 	programs := map[string]bundle.File{}
 	if b == nil {
 		return programs

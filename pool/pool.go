@@ -77,9 +77,6 @@ type Pool struct {
 	index   sync.Once
 	indexed inventory.Inventory // see listed
 
-	lookup   sync.Once
-	programs map[string]bundle.File // see nodePrograms
-
 	ledger  ledger
 	sharing atomic.Pointer[sharing] // during a run; see Share
 	nodes   atomic.Pointer[swarm]   // during Connect; see shareNode

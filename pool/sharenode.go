@@ -21,7 +21,7 @@ func (p *Pool) shareNode(ctx context.Context) (end func()) {
 		return func() {}
 	}
 	var offers []protocol.Offer
-	for _, file := range p.nodePrograms() {
+	for _, file := range nodePrograms(p.Bundle) {
 		offers = append(offers, protocol.Offer{Blob: file.SHA256, Path: nodePath, SHA256: file.SHA256, Plain: true})
 	}
 	s := p.newSwarm(ctx, offers)

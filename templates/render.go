@@ -70,7 +70,7 @@ func systemdArg(s string) (string, error) {
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
 		return "", fmt.Errorf("argument %q: unit files cannot contain control characters, such as line breaks, and invalid UTF-8", s)
 	}
-	s = strings.NewReplacer("%", "%%", "$", "$$").Replace(s)
+	s = strings.ReplaceAll(strings.ReplaceAll(s, "%", "%%"), "$", "$$")
 	if s != "" && !strings.ContainsAny(s, " \"'\\;") {
 		return s, nil
 	}

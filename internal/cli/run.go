@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -34,11 +35,18 @@ import (
 	"github.com/muster-project/muster/version"
 )
 
+// gcPercent keeps the heap small. Most of it is connections to hosts, which stay to the end, and Go's default
+// would reserve as much again for garbage.
+const gcPercent = 50
+
 // Main runs muster, and returns its exit code.
 func Main() int {
 	cobra.EnableCommandSorting = false // phases are listed in their order, commands as they are needed
 	if buildinfo.Installed() {
 		version.Version = strings.TrimPrefix(buildinfo.ModuleVersion(), "v")
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
 	}
 	session.SudoPassword.TakeVariable()
 	ctx, stuck := console.Interruptible(context.Background())
