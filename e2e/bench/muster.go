@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
@@ -83,6 +84,9 @@ func (b *bench) command(ctx context.Context, name string, args ...string) ([]byt
 	return program.Output(cmd)
 }
 
+// dailyRounds is how often a run repeats the short commands, in turn.
+const dailyRounds = 5
+
 // daily measures commands that find nothing to do, beside a login to each host.
 func (b *bench) daily(ctx context.Context, l *lab.Lab) (d daily, err error) {
 	var logins [][]string
@@ -106,8 +110,11 @@ func (b *bench) daily(ctx context.Context, l *lab.Lab) (d daily, err error) {
 		return time.Since(begun)
 	}
 	poll.Sleep(ctx, idleAfter)
-	d = daily{ssh: together(logins...), apply: together([]string{b.muster, "apply"}), status: together([]string{b.muster, "status"})}
-	return d, err
+	var ssh, apply, status []time.Duration
+	for range dailyRounds {
+		ssh, apply, status = append(ssh, together(logins...)), append(apply, together([]string{b.muster, "apply"})), append(status, together([]string{b.muster, "status"}))
+	}
+	return daily{document.Median(ssh), document.Median(apply), document.Median(status)}, err
 }
 
 // without cuts the worker out of an inventory as the lab writes it: hosts are

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"runtime"
 	"slices"
 	"time"
 
@@ -139,34 +140,27 @@ func (e *nftEye) serves(service int, endpoint netip.Addr) (bool, error) {
 	return false, nil
 }
 
-// The pause between two looks: short enough to see a change that takes a
-// millisecond, and a hundredth of what has passed, since every look takes
-// time from the contender on the one core.
 const (
-	shortPause = 250 * time.Microsecond
-	longPause  = 100 * time.Millisecond
+	// tick is that of the machine's timers: no sleep is shorter.
+	tick      = 10 * time.Millisecond
+	longPause = 100 * time.Millisecond
 )
 
-// await looks until ok is true and returns how long that took, or the error
-// of ctx.
+// await looks until ok is true and returns how long that took, or the error of ctx. Every look takes
+// time from the contender on the one core. During the first tick await only yields the core
+// between them; then it sleeps for a hundredth of what has passed.
 func await(ctx context.Context, since time.Time, ok func() (bool, error)) (time.Duration, error) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return time.Since(since), context.Cause(ctx)
-		case <-timer.C:
+	for looked := time.Duration(0); ; {
+		if passed := time.Since(since); passed < tick {
+			runtime.Gosched() // for the API server
+			_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
+		} else if err := pause(ctx, max(min(longPause, passed/100), 4*looked)); err != nil {
+			return passed, err
 		}
 		begin := time.Now()
-		there, err := ok()
-		if err != nil {
-			return 0, err
+		if there, err := ok(); there || err != nil {
+			return time.Since(since), err
 		}
-		if there {
-			return time.Since(since), nil
-		}
-		pause := max(shortPause, min(longPause, time.Since(since)/100), 4*time.Since(begin))
-		timer.Reset(pause)
+		looked = time.Since(begin)
 	}
 }

@@ -3,10 +3,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/shim/api"
@@ -65,6 +69,30 @@ func contenders(muster, programs, runtime string) (all []contender, stop func(),
 // exec runs `true` in a container by the runtime itself. No shim that has it done
 // by the runtime can take less.
 func (c contender) exec(id string) error {
-	_, err := program.Output(exec.Command(c.runtime, "--root", filepath.Join(c.root, shimtest.Namespace), "exec", "--detach", id, "true"))
+	_, err := program.Output(c.command("exec", "--detach", id, "true"))
 	return err
+}
+
+// create returns how long the runtime itself takes to create a second container with the root and the configuration of one.
+func (c contender) create(like *shimtest.Container) (time.Duration, error) {
+	config, err := os.ReadFile(filepath.Join(like.Bundle, "config.json"))
+	if err != nil {
+		return 0, err
+	}
+	dir, id := filepath.Join(like.Bundle, "bare"), like.ID+"-bare"
+	other := strings.NewReplacer(`"rootfs"`, strconv.Quote(filepath.Join(like.Bundle, "rootfs")), like.ID+`"`, id+`"`).Replace(string(config))
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "config.json"), []byte(other), 0o600)); err != nil {
+		return 0, err
+	}
+	begun := time.Now()
+	if err := c.command("create", "--bundle", dir, id).Run(); err != nil { // the container would keep pipes open
+		return 0, fmt.Errorf("create a container without a shim: %w", err)
+	}
+	took := time.Since(begun)
+	_, err = program.Output(c.command("delete", "--force", id))
+	return took, err
+}
+
+func (c contender) command(args ...string) *exec.Cmd {
+	return exec.Command(c.runtime, append([]string{"--root", filepath.Join(c.root, shimtest.Namespace)}, args...)...)
 }

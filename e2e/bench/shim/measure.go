@@ -112,6 +112,7 @@ func (s *stopwatch) step(name string, do func() error) {
 const (
 	phaseShim   = "start the shim"
 	phaseCreate = "create"
+	phaseAlone  = "the runtime's `create`, without a shim"
 	phaseStart  = "start"
 	phaseExec   = "exec of `true`, to its removal"
 	phaseBare   = "the runtime's `exec` of it, without a shim"
@@ -122,7 +123,7 @@ const (
 	phaseDelete = "delete"
 )
 
-var phases = []string{phaseShim, phaseCreate, phaseStart, phaseExec, phaseBare, phaseState, phasePids, phaseStats, phaseKill, phaseDelete}
+var phases = []string{phaseShim, phaseCreate, phaseAlone, phaseStart, phaseExec, phaseBare, phaseState, phasePids, phaseStats, phaseKill, phaseDelete}
 
 // life takes a container through its life.
 func life(c contender, id string, times map[string][]time.Duration) error {
@@ -148,6 +149,11 @@ func life(c contender, id string, times map[string][]time.Duration) error {
 		return err
 	})
 	s.step(phaseBare, func() error { return c.exec(id) })
+	if s.err == nil {
+		var took time.Duration
+		took, s.err = c.create(ct)
+		times[phaseAlone] = append(times[phaseAlone], took)
+	}
 	s.step(phaseState, func() error { _, err := ct.State(""); return err })
 	s.step(phasePids, func() error { return ct.Call("Pids", &api.ProcessRequest{ID: id}, &api.PidsResponse{}) })
 	s.step(phaseStats, func() error { return ct.Call("Stats", &api.ProcessRequest{ID: id}, &api.StatsResponse{}) })
