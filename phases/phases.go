@@ -166,6 +166,12 @@ func (c Cluster) Installed(h inventory.Host, unit string) bool {
 	return slices.Contains(c.Facts[h.Name].Installed, unit)
 }
 
+// Joins reports whether a host is a new worker of a running cluster. It gets what a pod does not need only when it is Ready.
+func (c Cluster) Joins(h inventory.Host) bool {
+	f := c.Facts[h.Name]
+	return len(f.Installed) == 0 && !f.KubeletRuns && !h.Has(inventory.ControlPlane) && c.Facts[c.ControlPlane().Name].Serves
+}
+
 // EachNode calls one for every node and returns all tasks, in the order of the nodes.
 func (c Cluster) EachNode(one func(Cluster, inventory.Host) ([]plan.Task, error)) ([]plan.Task, error) {
 	var tasks []plan.Task

@@ -73,7 +73,7 @@ func rows(r results) []row {
 		compare("bare control plane until DNS answers, s", "kubeadm, the same", dns, peerBare).top(),
 		compare("the same, s", initAlone, dns, peerInit).top(),
 		compare("all of `muster init`, s", initAlone, times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
-		compare("bare worker until Ready, s", joinAlone, values(r.muster, func(m musterRun) float64 { return m.joinReport.end("cni") }), peerJoin).top(),
+		compare("bare worker until Ready, s", joinAlone, values(r.muster, func(m musterRun) float64 { return m.joinReport.taskEnd(worker + "/cni/ready") }), peerJoin).top(),
 		compare("all of `muster join`, s", joinAlone, times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
 		compare("`apply` of 3 hosts with nothing to do, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh).top(),
 		compare("`status` of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh).top(),

@@ -77,6 +77,16 @@ func (r runReport) end(phase string) float64 {
 	return math.NaN()
 }
 
+// taskEnd returns when a task has ended.
+func (r runReport) taskEnd(id string) float64 {
+	for _, t := range r.Tasks {
+		if t.Task == id {
+			return t.To
+		}
+	}
+	return math.NaN()
+}
+
 const runSchema = "muster/run/v1"
 
 func parseReport(data []byte) (runReport, error) {

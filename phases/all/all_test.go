@@ -18,12 +18,14 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/backup"
+	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/sample"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
 )
 
 // clusters are inventories of each shape that version 1 installs.
@@ -284,6 +286,23 @@ func TestJoin(t *testing.T) {
 	c.Network.Pods = []netip.Prefix{netip.MustParsePrefix("10.240.0.0/12")}
 	if more := all.Join(c, p, []string{"w-2"}); !slices.ContainsFunc(more.Tasks, func(t plan.Task) bool { return t.ID() == "cp-1/control-plane/controllers" }) {
 		t.Error("the controller manager has no subnet for w-2")
+	}
+}
+
+func TestNewWorkerIsReadyBeforeItGetsTheRest(t *testing.T) {
+	c := phasestest.Cluster(t, phasestest.OneAndTwo()...)
+	c.Facts = map[string]facts.Facts{"cp-1": {Cluster: "demo", Serves: true}, "w-1": {Cluster: "demo", Installed: []string{templates.KubeletService}}}
+	var later []string
+	for _, task := range whole(t, c).Tasks {
+		for _, s := range task.Steps {
+			if _, fetches := s.(step.Fetcher); fetches && slices.Contains(task.Needs, cni.Ready(task.Host)) {
+				what, _, _ := strings.Cut(s.String(), " (")
+				later = append(later, task.Host+": "+what)
+			}
+		}
+	}
+	if want := []string{"w-2: install /opt/cni/bin/loopback", "w-2: image muster.local/coredns:1.0.0"}; !slices.Equal(later, want) {
+		t.Errorf("after Ready: %q, want %q", later, want)
 	}
 }
 

@@ -56,7 +56,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 }
 
 func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
-	plugins, err := plugins(c)
+	plugins, later, err := plugins(c, h)
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +93,9 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		ready.Needs = append(ready.Needs, applied(c))
 	}
 	tasks := []plan.Task{install, run, ready}
+	if len(later) > 0 {
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "plugins", Steps: later, Needs: []plan.ID{ready.ID()}})
+	}
 	if c.Network.CNI == inventory.UnderlayCNI && h.Has(inventory.ControlPlane) {
 		assign, err := addresses()
 		if err != nil {
@@ -104,19 +107,25 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 }
 
 // plugins returns the steps that install the standard plugins, of which other projects have copies of their own.
-func plugins(c phases.Cluster) (step.List, error) {
+// Those that a new worker's network does not use are a third of all that it is sent, and come later.
+func plugins(c phases.Cluster, h inventory.Host) (now, later step.List, err error) {
 	a, err := c.Artifact("cni-plugins")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	steps, err := c.Install("cni-plugins", templates.CNIBinDir)
-	for i, s := range steps {
+	own := c.Network.CNI != inventory.CustomCNI
+	for _, s := range steps {
 		install, _ := s.(step.Install)
-		used := c.Network.CNI != inventory.CustomCNI && slices.Contains([]string{"bridge", "host-local", "portmap"}, path.Base(install.Path))
+		used := own && slices.Contains([]string{"bridge", "host-local", "portmap"}, path.Base(install.Path))
 		install.Plugin = step.CNIPlugin{Version: "v" + a.Version, Used: used}
-		steps[i] = install
+		if own && !used && c.Joins(h) {
+			later = append(later, install)
+		} else {
+			now = append(now, install)
+		}
 	}
-	return steps, err
+	return now, later, err
 }
 
 // flannel returns the steps that upload flannel, and those that run it.

@@ -78,6 +78,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		load := plan.Task{
 			Host: h.Name, Phase: p.Name(), Part: "image", Steps: step.List{image}, Needs: []plan.ID{runtime.Task(h.Name)},
 		}
+		if c.Joins(h) {
+			load.Needs = append(load.Needs, cni.Ready(h.Name))
+		}
 		tasks = append(tasks, load)
 		// The scheduler spreads the replicas over the nodes that are Ready at the time. If the
 		// Deployment was applied earlier, both would run on the first one.
