@@ -3,7 +3,7 @@ SHELL := bash
 GO ?= go
 # As the bundle is built, so that muster, its tests and the bundle share what is compiled.
 export CGO_ENABLED = 0
-export GOFLAGS += -trimpath
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 BIN := bin
 CACHE ?= $(if $(XDG_CACHE_HOME),$(XDG_CACHE_HOME),$(HOME)/.cache)/muster
 LAB ?= demo
@@ -25,8 +25,7 @@ help: ## list the targets
 
 .PHONY: up
 up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
-	$(BIN)/muster lab up --name $(LAB)
-	$(BIN)/muster bundle build
+	@$(MAKE) --no-print-directory -j2 up-machines up-bundle
 	$(BIN)/muster bundle extract kubectl --to $(BIN)
 	$(BIN)/muster init
 	$(BIN)/muster sample
@@ -38,6 +37,13 @@ up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
 	  '  $(BIN)/muster status' \
 	  '  $(BIN)/muster lab ssh --name $(LAB) w-1 -- curl -s http://10.77.0.11:30080/hostname' \
 	  '  make down$(if $(filter-out demo,$(LAB)), LAB=$(LAB))'
+
+# Each of them downloads, unpacks and links on one core.
+.PHONY: up-machines up-bundle
+up-machines:
+	MAKEFLAGS= $(BIN)/muster lab up --name $(LAB)
+up-bundle:
+	$(BIN)/muster bundle build
 
 .PHONY: down
 down: $(BIN)/muster ## remove the machines of make up
@@ -111,7 +117,7 @@ releases: tools $(BIN)/muster ## build every supported version of Kubernetes; it
 	set -e; for module in bundle/modules/kubernetes-*; do \
 	  version=$$(sed -n 's/^\tk8s\.io\/kubernetes v\([0-9.]*\).*/\1/p' $$module/go.mod); \
 	  $(BIN)/muster bundle build --kubernetes $$version; \
-	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/...); \
+	  (cd $$module && $(GO) test -vet=off -tags grpcnotrace github.com/muster-project/muster/bundle/modules/kubernetes/...); \
 	done
 
 .PHONY: race

@@ -4,10 +4,13 @@ package phases_test
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/phasestest"
@@ -19,7 +22,7 @@ func TestPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const staged = "/opt/muster/releases/kubernetes/1.36.3-da6845a8d4ab/bin/kubernetes"
+	const staged = "/opt/muster/releases/kubernetes/1.36.3-43b38c1a52f1/bin/kubernetes"
 	want := "[install " + staged + " (3 MB, sha256 da6845a8d4ab)] [use " + staged + " as kubelet use " + staged + " as kubectl " +
 		"remove old versions from /opt/muster/releases/kubernetes]"
 	if got := fmt.Sprint(p.Stage, p.Use); got != want {
@@ -35,6 +38,35 @@ func TestPrograms(t *testing.T) {
 	}
 	if _, err := c.KubernetesPrograms("kubeadm"); err == nil || !strings.Contains(err.Error(), "kubeadm") {
 		t.Errorf("a program that no release has: %v", err)
+	}
+}
+
+func TestKubelet(t *testing.T) {
+	c := phasestest.Cluster(t, phasestest.OneAndTwo()...)
+	former := phasestest.Built()
+	a := former["kubernetes"]
+	a.Files = slices.DeleteFunc(a.Files, func(f bundle.File) bool { return f.Name == "kubelet" })
+	former["kubernetes"] = a
+	for _, one := range []struct {
+		bundle     phasestest.Bundle
+		host, want string
+	}{
+		{phasestest.Built(), "cp-1", "kubernetes"},
+		{phasestest.Built(), "w-1", "kubelet"},
+		{phasestest.Released(), "cp-1", "kubelet kubectl"},
+		{phasestest.Released(), "w-1", "kubelet"},
+		{former, "w-1", "kubernetes"},
+	} {
+		c.Artifacts = one.bundle
+		h, _ := c.Host(one.host)
+		p, err := c.Kubelet(h)
+		var files []string
+		for _, s := range p.Stage {
+			files = append(files, path.Base(s.Touches()[0].Name))
+		}
+		if got := strings.Join(files, " "); got != one.want || err != nil {
+			t.Errorf("%s gets %q, want %q: %v", one.host, got, one.want, err)
+		}
 	}
 }
 

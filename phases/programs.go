@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -70,6 +71,27 @@ func (c Cluster) KubernetesPrograms(names ...string) (Programs, error) {
 		p.add(a, f, name)
 	}
 	p.Use = append(p.Use, step.OldVersions{Dir: releases(a)})
+	return p, nil
+}
+
+// Kubelet returns the steps that install the kubelet of a host. A control plane has it in the multi-call
+// binary. A worker gets it alone if the bundle has that file, which takes less than half of the time and of the memory.
+func (c Cluster) Kubelet(h inventory.Host) (Programs, error) {
+	if h.Has(inventory.ControlPlane) {
+		return c.KubernetesPrograms("kubelet", "kubectl")
+	}
+	a, err := c.Artifact("kubernetes")
+	if err != nil {
+		return Programs{}, err
+	}
+	f, alone := a.File("kubelet")
+	if !alone {
+		return c.KubernetesPrograms("kubelet", "kubectl")
+	}
+	var p Programs
+	p.add(a, f, f.Name)
+	// The link of an earlier bundle would keep its version on the host.
+	p.Use = append(p.Use, step.Absent{Path: templates.BinDir + "/kubectl"}, step.OldVersions{Dir: releases(a)})
 	return p, nil
 }
 

@@ -64,7 +64,8 @@ func (g goBuild) args() []string {
 		// The linker of gcc would add an identifier of its own to the file.
 		ld = append(ld, "-linkmode", "external", "-extldflags", "'-static -Wl,--build-id=none'")
 	}
-	return []string{"build", "-trimpath", "-buildvcs=false", "-tags=" + strings.Join(g.tags, ","), "-ldflags=" + strings.Join(ld, " ")}
+	// The linker would discard the debug information, which takes a sixth of the compiler's time.
+	return []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=" + strings.Join(g.tags, ","), "-ldflags=" + strings.Join(ld, " ")}
 }
 
 func (g goBuild) make(ctx context.Context, w *workshop, dir string) error {

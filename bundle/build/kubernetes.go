@@ -22,10 +22,13 @@ func kubernetesPrograms(version string) recipe {
 		name: "kubernetes", version: version, group: bundle.Core, license: "Apache-2.0",
 		module:  "k8s.io/kubernetes@v" + version,
 		release: kubernetesRelease("v" + version + "/"),
-		makers:  []maker{kubernetesBuild(sourceOf(version), program{"kubernetes", kubernetesModule})},
+		makers:  []maker{kubernetesBuild(sourceOf(version), program{"kubernetes", kubernetesModule}, upstream("kubelet"))},
 		diskMiB: 5000,
 	}
 }
+
+// upstream is a program of Kubernetes as a file of its own.
+func upstream(name string) program { return program{name, "k8s.io/kubernetes/cmd/" + name} }
 
 // kubernetesBuild builds from the modules of a release. Without the version the
 // node would report a broken one. The date is that of the release, since the
@@ -43,7 +46,8 @@ func kubernetesBuild(r kubernetes.Release, programs ...program) goBuild {
 	if slices.Contains(formerReleases(), r) {
 		dir = "bundle/modules/former/kubernetes-" + r.Version
 	}
-	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set}
+	// Without this tag the linker keeps every exported method (hack/lib/golang.sh).
+	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set, tags: []string{"grpcnotrace"}}
 }
 
 // formerReleases are those that an earlier release of muster has built, and that scripts may still name.

@@ -37,15 +37,15 @@ func peers(version string) []recipe {
 				},
 				Config: v1.Config{Entrypoint: []string{"/usr/local/bin/" + name}, Env: []string{imagePath}},
 			},
-			diskMiB: 5000,
+			diskMiB: 500, // beside the artifact kubernetes, whose packages it shares
 		}
 	}
 	return []recipe{
 		{
 			name: "peer-kubeadm", version: version, group: bundle.Peer, license: "Apache-2.0",
 			module:  "k8s.io/kubernetes@v" + version,
-			makers:  []maker{kubernetesBuild(release, program{"kubeadm", kubernetesModule + "/peer"})},
-			diskMiB: 5000,
+			makers:  []maker{kubernetesBuild(release, upstream("kubeadm"), upstream("kubectl"))},
+			diskMiB: 500,
 		},
 		controlPlane("kube-apiserver"),
 		controlPlane("kube-controller-manager"),
@@ -94,7 +94,7 @@ func peerProxy(release kubernetes.Release, ref string) recipe {
 		name: "peer-kube-proxy", version: release.Version, group: bundle.Peer, license: "Apache-2.0 AND GPL-2.0-or-later",
 		module: "k8s.io/kubernetes@v" + release.Version + " and iptables, ipset, conntrack, kmod and nftables of Debian",
 		makers: []maker{
-			kubernetesBuild(release, program{"kube-proxy", kubernetesModule + "/peer"}),
+			kubernetesBuild(release, upstream("kube-proxy")),
 			debianTree{pkgs: []string{"iptables", "ipset", "conntrack", "kmod", "nftables"}, name: "debian"},
 		},
 		image: &image{
@@ -102,6 +102,6 @@ func peerProxy(release kubernetes.Release, ref string) recipe {
 			Layers: []layer{tools, {{Path: "/usr/local/bin/kube-proxy", File: "kube-proxy"}}},
 			Config: v1.Config{Entrypoint: []string{"/usr/local/bin/kube-proxy"}, Env: []string{imagePath}},
 		},
-		diskMiB: 5000,
+		diskMiB: 500,
 	}
 }

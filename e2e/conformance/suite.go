@@ -131,7 +131,7 @@ func buildSuite(ctx context.Context, s suite, root string) error {
 	goTool := func(module string, args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, "go", args...)
 		cmd.Dir = filepath.Join(root, module)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace -buildvcs=false", "GOWORK=off")
 		return program.Output(cmd)
 	}
 	if _, err := goTool(suiteModule, "test", "-c", "-vet=off", "-ldflags="+linkerFlags(), "-o", s.program(), "k8s.io/kubernetes/test/e2e"); err != nil {

@@ -19,7 +19,7 @@ func TestTakeoverFromKubeProxy(t *testing.T) {
 	dir := t.TempDir()
 	build(t, "build", "-o", filepath.Join(dir, "muster-proxier"), "../../cmd/muster-proxier")
 	build(t, "build", "-C", "../../bundle/modules/kubernetes-"+kubernetes.Newest().Minor(), "-o", filepath.Join(dir, "kube-proxy"),
-		"github.com/muster-project/muster/bundle/modules/kubernetes/peer")
+		"-tags=grpcnotrace", "k8s.io/kubernetes/cmd/kube-proxy")
 	for _, name := range []string{"takeover", "neighbours"} {
 		suite(t, dir, "../../proxier/"+name)
 	}

@@ -41,7 +41,3 @@ func (a archive) text(path string, data []byte) error {
 	_, err := a.Write(data)
 	return err
 }
-
-func (a archive) link(path, target string) error {
-	return a.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: strings.TrimPrefix(path, "/"), Linkname: target})
-}

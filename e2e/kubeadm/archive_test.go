@@ -13,7 +13,7 @@ import (
 func TestArchive(t *testing.T) {
 	var out bytes.Buffer
 	a := archive{tar.NewWriter(&out)}
-	err := errors.Join(a.text("/etc/x/y.conf", []byte("text")), a.link("/usr/bin/kubelet", "kubernetes"), a.Close())
+	err := errors.Join(a.text("/etc/x/y.conf", []byte("text")), a.Close())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,8 +24,5 @@ func TestArchive(t *testing.T) {
 	}
 	if data, err := io.ReadAll(r); err != nil || string(data) != "text" {
 		t.Errorf("%q, %v", data, err)
-	}
-	if second, err := r.Next(); err != nil || second.Name != "usr/bin/kubelet" || second.Linkname != "kubernetes" {
-		t.Errorf("%+v, %v", second, err)
 	}
 }

@@ -78,14 +78,12 @@ func programs(a archive, b *bundle.Bundle) error {
 			return err
 		}
 		for _, f := range artifact.Files {
+			if f.Name == "kubernetes" { // the control plane is in images
+				continue
+			}
 			if err := a.fromBundle(b, f, dir+"/"+f.Name); err != nil {
 				return err
 			}
-		}
-	}
-	for _, name := range []string{"kubelet", "kubectl"} {
-		if err := a.link("/usr/bin/"+name, "kubernetes"); err != nil {
-			return err
 		}
 	}
 	for name, path := range map[string]string{

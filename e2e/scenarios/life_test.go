@@ -7,6 +7,7 @@ package scenarios
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -105,13 +106,14 @@ func (u *user) bundleOfNextPatch(t *testing.T, from string) string {
 	must(t, os.CopyFS(dir, os.DirFS(place.Directory)))
 	all := b.Artifacts()
 	a := &all[slices.IndexFunc(all, func(a bundle.Artifact) bool { return a.Name == "kubernetes" })]
-	r, err := b.OpenFile(a.Files[0])
-	must(t, err)
-	defer r.Close()
-	program, err := io.ReadAll(r)
-	must(t, err)
-	program = bytes.ReplaceAll(program, []byte("v"+from), []byte("v"+to))
-	a.Version, a.Files = to, []bundle.File{bundletest.Put(t, dir, a.Files[0].Name, string(program), a.Files[0].Mode)}
+	a.Version = to
+	for i, f := range a.Files {
+		r, err := b.OpenFile(f)
+		must(t, err)
+		program, err := io.ReadAll(r)
+		must(t, errors.Join(err, r.Close()))
+		a.Files[i] = bundletest.Put(t, dir, f.Name, string(bytes.ReplaceAll(program, []byte("v"+from), []byte("v"+to))), f.Mode)
+	}
 	must(t, bundle.Write(dir, all))
 	u.env = append(u.env, "MUSTER_BUNDLE="+dir)
 	return to

@@ -51,7 +51,7 @@ func Installed(host string) plan.ID {
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) { return c.EachNode(p.host) }
 
 func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
-	programs, err := c.KubernetesPrograms("kubelet", "kubectl")
+	programs, err := c.Kubelet(h)
 	if err != nil {
 		return nil, err
 	}

@@ -36,10 +36,10 @@ func KubernetesPrograms() []string {
 	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubectl", "kubelet"}
 }
 
-// Built is a bundle as muster builds it: Kubernetes is one multi-call binary.
+// Built is a bundle as muster builds it: Kubernetes is one multi-call binary, and a kubelet for workers.
 func Built() Bundle {
 	b := Bundle{}
-	b.add("kubernetes", "kubernetes")
+	b.add("kubernetes", "kubelet", "kubernetes")
 	b.kubernetes()
 	for _, one := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc", "muster-etcd", "muster-node", "muster-proxier", "containerd-shim-muster-v2"} {
 		b.add(one, one)

@@ -6,7 +6,7 @@ godebug default=go1.26
 
 tool (
 	github.com/muster-project/muster/bundle/modules/kubernetes
-	github.com/muster-project/muster/bundle/modules/kubernetes/peer
+	k8s.io/kubernetes/cmd/kubelet
 )
 
 require (

@@ -6,7 +6,10 @@ godebug default=go1.26
 
 tool (
 	github.com/muster-project/muster/bundle/modules/kubernetes
-	github.com/muster-project/muster/bundle/modules/kubernetes/peer
+	k8s.io/kubernetes/cmd/kube-proxy
+	k8s.io/kubernetes/cmd/kubeadm
+	k8s.io/kubernetes/cmd/kubectl
+	k8s.io/kubernetes/cmd/kubelet
 	k8s.io/kubernetes/test/images/agnhost
 )
 

@@ -2,8 +2,8 @@
 
 // Command kubernetes is kube-apiserver, kube-controller-manager,
 // kube-scheduler, kubelet, kube-proxy and kubectl in one file. They share nine
-// tenths of their code, so together they are a third of their size apart, which
-// is what has to be sent to every host.
+// tenths of their code, so together they are less than half of their size apart, which
+// is what has to be sent to every control plane.
 //
 // The name that it is started with selects the program, as with busybox. With any
 // other name the first argument does: `kubernetes kubelet --version`.

@@ -34,7 +34,7 @@ func buildRack(ctx context.Context, to string) error {
 	}
 	root := strings.TrimSpace(string(out))
 	release := kubernetes.Newest()
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v"+release.Version,
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v"+release.Version,
 		"-o", to, filepath.Join(root, "e2e/bench/hollow/rack/main.go"))
 	build.Dir, build.Env = filepath.Join(root, "bundle/modules/kubernetes-"+release.Minor()), append(os.Environ(), "CGO_ENABLED=0")
 	_, err = program.Output(build)

@@ -36,7 +36,7 @@ func build(ctx context.Context, dir string) error {
 		{top, filepath.Join(send, "muster-proxier"), module + "/cmd/muster-proxier", ""},
 		{inKubernetes, filepath.Join(send, "kube-proxy"), "k8s.io/kubernetes/cmd/kube-proxy", strings.Join(version, " ")},
 	} {
-		command := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w "+p.link, "-o", p.result, p.pkg)
+		command := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w "+p.link, "-o", p.result, p.pkg)
 		command.Dir = p.dir
 		command.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 		if _, err := program.Output(command); err != nil {
