@@ -247,7 +247,7 @@ func own(name, pkg string) recipe {
 		name: name, version: version.Version, group: bundle.Core, license: "Apache-2.0", own: true,
 		module: module + "@v" + version.Version,
 		makers: []maker{goBuild{
-			dir: ".", programs: []program{{name, pkg}},
+			dir: ".", programs: []program{{name, pkg}}, noDWARF: true,
 			set: []string{module + "/version.Version=" + version.Version},
 		}},
 		diskMiB: 800,

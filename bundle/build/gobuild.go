@@ -29,6 +29,9 @@ type goBuild struct {
 	imports  otherImports // of the other module that has the first program
 	tags     []string
 	set      []string // "import/path.variable=value", for the linker
+	// noDWARF saves a sixth of the compiler's time. It changes the program's checksum, for which
+	// clusters would replace the pods of an image.
+	noDWARF bool
 	// static links C code statically, because the hosts' libc is not known.
 	static bool
 	needs  []tool // beside Go and, if static, a C compiler
@@ -64,8 +67,11 @@ func (g goBuild) args() []string {
 		// The linker of gcc would add an identifier of its own to the file.
 		ld = append(ld, "-linkmode", "external", "-extldflags", "'-static -Wl,--build-id=none'")
 	}
-	// The linker would discard the debug information, which takes a sixth of the compiler's time.
-	return []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=" + strings.Join(g.tags, ","), "-ldflags=" + strings.Join(ld, " ")}
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-tags=" + strings.Join(g.tags, ","), "-ldflags=" + strings.Join(ld, " ")}
+	if g.noDWARF {
+		args = append(args, "-gcflags=all=-dwarf=false")
+	}
+	return args
 }
 
 func (g goBuild) make(ctx context.Context, w *workshop, dir string) error {

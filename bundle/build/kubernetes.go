@@ -47,7 +47,7 @@ func kubernetesBuild(r kubernetes.Release, programs ...program) goBuild {
 		dir = "bundle/modules/former/kubernetes-" + r.Version
 	}
 	// Without this tag the linker keeps every exported method (hack/lib/golang.sh).
-	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set, tags: []string{"grpcnotrace"}}
+	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set, tags: []string{"grpcnotrace"}, noDWARF: true}
 }
 
 // formerReleases are those that an earlier release of muster has built, and that scripts may still name.
