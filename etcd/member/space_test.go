@@ -4,9 +4,9 @@ package member_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -18,23 +18,26 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 )
 
-// filled returns a member that has reached its quota by writes to a number of keys.
-func filled(t *testing.T, keys int) *running {
+// small returns a member with a quota of 4 MiB.
+func small(t *testing.T) *running {
 	m := cluster(t, etcdtest.NewCA(t), "m1")[0]
 	m.stopNow()
 	c := m.c
 	c.QuotaBytes = 4 << 20
-	m = start(t, c).waitReady()
+	return start(t, c).waitReady()
+}
+
+// fill writes to keys until the member has reached its quota.
+func fill(t *testing.T, m *running, key func() string) {
 	client := m.client()
 	var err error
-	for i := 0; err == nil; i++ {
-		_, err = client.Put(t.Context(), strconv.Itoa(i%keys), strings.Repeat("x", 64<<10))
+	for err == nil {
+		_, err = client.Put(t.Context(), key(), strings.Repeat("x", 64<<10))
 	}
 	if !errors.Is(err, rpctypes.ErrNoSpace) {
 		t.Fatal(err)
 	}
-	await(t, func() bool { return slices.Equal(voters(t, c, "m1").Members[0].Alarms, []string{etcd.NoSpace}) })
-	return m
+	await(t, func() bool { return slices.Equal(voters(t, m.c, "m1").Members[0].Alarms, []string{etcd.NoSpace}) })
 }
 
 func await(t *testing.T, holds func() bool) {
@@ -48,7 +51,8 @@ func await(t *testing.T, holds func() bool) {
 
 func TestDefragmentFreesADatabaseThatIsFullOfHistory(t *testing.T) {
 	t.Parallel()
-	m := filled(t, 1)
+	m := small(t)
+	fill(t, m, func() string { return "one" })
 	if _, err := member.Defragment(t.Context(), m.c, false); err != nil {
 		t.Fatal(err)
 	}
@@ -59,8 +63,13 @@ func TestDefragmentFreesADatabaseThatIsFullOfHistory(t *testing.T) {
 
 func TestALargerQuotaEndsTheAlarm(t *testing.T) {
 	t.Parallel()
-	m := filled(t, 1<<20)
-	if _, err := member.Defragment(t.Context(), m.c, false); err == nil || !strings.Contains(err.Error(), "raise `etcd.quota`") {
+	m := small(t)
+	var err error
+	for round := 0; err == nil && round < 10; round++ { // the more often etcd has committed, the more of its file is free pages
+		fill(t, m, rand.Text)
+		_, err = member.Defragment(t.Context(), m.c, false)
+	}
+	if err == nil || !strings.Contains(err.Error(), "raise `etcd.quota`") {
 		t.Fatal(err)
 	}
 	m.stopNow()
