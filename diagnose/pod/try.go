@@ -84,8 +84,9 @@ func try(ctx context.Context, p *Pod, dial diagnose.Dial, a connectivity.Attempt
 	return r
 }
 
-// repeat calls once until that succeeds or ctx ends, and returns its last error.
-func repeat(ctx context.Context, once func(context.Context) error) error {
+// repeat calls once until that succeeds or ctx ends, and returns its last error. That of a call which the
+// deadline has cut short does not hide the one before.
+func repeat(ctx context.Context, once func(context.Context) error) (last error) {
 	for {
 		limited, cancel := context.WithTimeout(ctx, onceTime)
 		err := once(limited)
@@ -93,8 +94,11 @@ func repeat(ctx context.Context, once func(context.Context) error) error {
 		if err == nil {
 			return nil
 		}
+		if end, has := ctx.Deadline(); last == nil || !has || time.Now().Before(end) {
+			last = err
+		}
 		if !poll.Sleep(ctx, pauseTime) {
-			return err
+			return last
 		}
 	}
 }
