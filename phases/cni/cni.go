@@ -107,7 +107,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 }
 
 // plugins returns the steps that install the standard plugins, of which other projects have copies of their own.
-// Those that a new worker's network does not use are a third of all that it is sent, and come later.
+// Those that a new worker's network does not use are a fifth of all that it is sent, and come later.
 func plugins(c phases.Cluster, h inventory.Host) (now, later step.List, err error) {
 	a, err := c.Artifact("cni-plugins")
 	if err != nil {
