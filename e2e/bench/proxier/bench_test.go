@@ -35,9 +35,10 @@ func TestParseArguments(t *testing.T) {
 }
 
 func TestAwait(t *testing.T) {
+	const look = 250 * time.Microsecond
 	asked := 0
-	took, err := await(t.Context(), time.Now(), func() (bool, error) { asked++; return asked == 5, nil })
-	if err != nil || asked != 5 || took <= 0 {
+	took, err := await(t.Context(), time.Now(), func() (bool, error) { time.Sleep(look); asked++; return asked == 5, nil })
+	if err != nil || asked != 5 || took < 5*look {
 		t.Errorf("asked %d times in %s, %v", asked, took, err)
 	}
 	broken := errors.New("broken")
