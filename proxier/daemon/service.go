@@ -101,10 +101,10 @@ func (s *service) run(ctx context.Context) error {
 	work.Go(func() error { return s.serve(ctx, "metrics", ports.metrics, s.pages(p)) })
 	work.Go(without(f.run))
 	work.Go(without(func(ctx context.Context) { p.reporter.run(ctx, s.api.events) }))
-	work.Go(func() error {
-		return s.host.watch(ctx, kernel.Events{Drift: p.inbox.Drift, Addresses: p.inbox.LocalAddresses})
-	})
-	work.Go(without(p.proxier.Run))
+	// The loop starts once the watch has subscribed: a pass without the host's addresses would delete node ports.
+	startLoop := sync.OnceFunc(func() { work.Go(without(p.proxier.Run)) })
+	addresses := func(a []netip.Addr) { p.inbox.LocalAddresses(a); startLoop() }
+	work.Go(func() error { return s.host.watch(ctx, kernel.Events{Drift: p.inbox.Drift, Addresses: addresses}) })
 	work.Go(without(p.checks.Run))
 	work.Go(without(p.surveyCache.run))
 	work.Go(func() error { return s.beside(ctx, p) })

@@ -76,6 +76,12 @@ func (c cluster) api() *api {
 // running starts the service on a cluster with the given objects.
 func running(t *testing.T, objects ...runtime.Object) (cluster, *proxiertest.Kernel, *notes) {
 	t.Helper()
+	return runningWith(t, func(*service) {}, objects...)
+}
+
+// runningWith is running with a changed service.
+func runningWith(t *testing.T, change func(*service), objects ...runtime.Object) (cluster, *proxiertest.Kernel, *notes) {
+	t.Helper()
 	c, k, n := newCluster(objects...), &proxiertest.Kernel{}, &notes{}
 	s := service{
 		config: config{Config: proxier.Config{Node: "w-1"}, healthz: "127.0.0.1:0", metrics: "127.0.0.1:0", syncPeriod: time.Minute},
@@ -90,6 +96,7 @@ func running(t *testing.T, objects ...runtime.Object) (cluster, *proxiertest.Ker
 			stats: func(context.Context) (map[proxier.Frontend]kernel.Stats, error) { return nil, nil },
 		},
 	}
+	change(&s)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- s.run(ctx) }()
@@ -180,6 +187,25 @@ func TestNothingWithoutTheNodesAddress(t *testing.T) {
 	if n.readies.Load() != 1 {
 		t.Errorf("ready was told %d times, want once", n.readies.Load())
 	}
+}
+
+// TestNothingWithoutTheHostsAddresses has the API server answer before the kernel does.
+func TestNothingWithoutTheHostsAddresses(t *testing.T) {
+	subscribed := make(chan struct{})
+	_, k, _ := runningWith(t, func(s *service) {
+		s.config.NodePorts = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+		watch := s.host.watch
+		s.host.watch = func(ctx context.Context, e kernel.Events) error {
+			<-subscribed
+			return watch(ctx, e)
+		}
+	}, objects()...)
+	time.Sleep(300 * time.Millisecond)
+	if early := k.String(); strings.Contains(early, "server ") {
+		t.Errorf("a pass ran without the node ports:\n%s", early)
+	}
+	close(subscribed)
+	holds(t, k, served)
 }
 
 // TestWhatMakesTheUnitReady: one Service that the kernel refuses must not

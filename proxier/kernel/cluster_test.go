@@ -72,8 +72,6 @@ func (c *cluster) start(k *Kernel) {
 	c.inbox = proxier.NewInbox()
 	c.inbox.Node(proxier.Node{Addrs: []netip.Addr{nodeIP, nodeIP6}, PodCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")}})
 	c.inbox.ServiceCIDR("kubernetes", []netip.Prefix{clusterIP, netip.MustParsePrefix("fd00:96::/112")})
-	ctx, cancel := context.WithCancel(c.Context())
-	var work sync.WaitGroup
 	p := &proxier.Proxier{
 		Kernel: k, Inbox: c.inbox,
 		Model:  proxier.NewModel(proxier.Config{Node: "node", DetectLocal: c.pods}),
@@ -85,13 +83,21 @@ func (c *cluster) start(k *Kernel) {
 			}
 		},
 	}
-	work.Go(func() { p.Run(ctx) })
+	c.stop = runWatched(c.T, p)
+}
+
+// runWatched runs a proxier as the program does: once the watcher has subscribed.
+func runWatched(t *testing.T, p *proxier.Proxier) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var work sync.WaitGroup
+	startLoop := sync.OnceFunc(func() { work.Go(func() { p.Run(ctx) }) })
+	addresses := func(a []netip.Addr) { p.Inbox.LocalAddresses(a); startLoop() }
 	work.Go(func() {
-		if err := Watch(ctx, Events{Drift: c.inbox.Drift, Addresses: c.inbox.LocalAddresses}); err != nil {
-			c.Errorf("watch: %v", err)
+		if err := Watch(ctx, Events{Drift: p.Inbox.Drift, Addresses: addresses}); err != nil {
+			t.Errorf("watch: %v", err)
 		}
 	})
-	c.stop = func() { cancel(); work.Wait() }
+	return func() { cancel(); work.Wait() }
 }
 
 // service makes a Service `web` on port 80, TCP and UDP, and its endpoints.

@@ -5,13 +5,11 @@
 package kernel
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -62,15 +60,7 @@ func watched(t *testing.T, k proxier.Kernel) (*proxier.Proxier, <-chan proxier.R
 	reports := make(chan proxier.Report, 10_000)
 	p := newProxier(k, nil)
 	p.Report = func(r proxier.Report) { reports <- r }
-	ctx, cancel := context.WithCancel(t.Context())
-	var work sync.WaitGroup
-	work.Go(func() { p.Run(ctx) })
-	work.Go(func() {
-		if err := Watch(ctx, Events{Drift: p.Inbox.Drift, Addresses: p.Inbox.LocalAddresses}); err != nil {
-			t.Errorf("watch: %v", err)
-		}
-	})
-	t.Cleanup(func() { cancel(); work.Wait() })
+	t.Cleanup(runWatched(t, p))
 	return p, reports
 }
 

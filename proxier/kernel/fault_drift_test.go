@@ -5,12 +5,10 @@
 package kernel
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"os/exec"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -106,8 +104,6 @@ func newRough(t *testing.T) *rough {
 
 // start runs a proxier with a watcher, as the program does.
 func (c *rough) start(k proxier.Kernel) {
-	ctx, cancel := context.WithCancel(c.Context())
-	var work sync.WaitGroup
 	p := newProxier(k, nil)
 	c.inbox = p.Inbox
 	p.Report = func(r proxier.Report) {
@@ -120,13 +116,7 @@ func (c *rough) start(k proxier.Kernel) {
 		}
 		c.slices.Add(int64(r.Slices))
 	}
-	work.Go(func() { p.Run(ctx) })
-	work.Go(func() {
-		if err := Watch(ctx, Events{Drift: c.inbox.Drift, Addresses: c.inbox.LocalAddresses}); err != nil {
-			c.Errorf("watch: %v", err)
-		}
-	})
-	c.cluster.stop = func() { cancel(); work.Wait() }
+	c.cluster.stop = runWatched(c.T, p)
 }
 
 // TestDriftHeals does harm and waits until the kernel is as it was, rules
