@@ -77,15 +77,12 @@ func (c Cluster) KubernetesPrograms(names ...string) (Programs, error) {
 // Kubelet returns the steps that install the kubelet of a host. A control plane has it in the multi-call
 // binary. A worker gets it alone if the bundle has that file, which has two fifths of the size and takes half the memory.
 func (c Cluster) Kubelet(h inventory.Host) (Programs, error) {
-	if h.Has(inventory.ControlPlane) {
-		return c.KubernetesPrograms("kubelet", "kubectl")
-	}
 	a, err := c.Artifact("kubernetes")
 	if err != nil {
 		return Programs{}, err
 	}
 	f, alone := a.File("kubelet")
-	if !alone {
+	if !alone || h.Has(inventory.ControlPlane) {
 		return c.KubernetesPrograms("kubelet", "kubectl")
 	}
 	var p Programs
