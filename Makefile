@@ -38,7 +38,8 @@ up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
 	  '  $(BIN)/muster lab ssh --name $(LAB) w-1 -- curl -s http://10.77.0.11:30080/hostname' \
 	  '  make down$(if $(filter-out demo,$(LAB)), LAB=$(LAB))'
 
-# Each of them downloads, unpacks and links on one core.
+# Side by side, as each downloads, unpacks and links on one core. The kernel's make
+# must not inherit the two jobs of this one.
 .PHONY: up-machines up-bundle
 up-machines:
 	MAKEFLAGS= $(BIN)/muster lab up --name $(LAB)
