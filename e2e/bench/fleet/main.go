@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -50,8 +51,15 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	} else if err != nil {
 		return err
 	}
-	if o.runs < 1 {
+	switch {
+	case flags.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case o.runs < 1:
 		return errors.New("--runs must be at least 1")
+	case slices.Min(o.hosts) < 3:
+		return errors.New("--hosts must be at least 3: a fleet has three control planes")
+	case slices.Min(o.latencies) < 0 || o.ansible < 0:
+		return errors.New("--latencies and --ansible must not be negative")
 	}
 	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 {
 		return fmt.Errorf("%w: install Debian's package ansible-core, or add --ansible 0", err)

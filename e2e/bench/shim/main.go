@@ -40,6 +40,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	if o.rounds < 1 || o.pods < 0 || flags.NArg() > 0 {
+		return errors.New("-rounds must be at least 1 and -pods at least 0; there are no arguments")
+	}
 	if os.Geteuid() != 0 {
 		return errors.New("containers need root")
 	}
