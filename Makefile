@@ -30,9 +30,10 @@ up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
 	$(BIN)/muster init
 	$(BIN)/muster sample
 	@echo
-	$(BIN)/kubectl get nodes -o wide
+	$(BIN)/kubectl get nodes
 	@printf '%s\n' '' 'The cluster is yours. Try:' \
-	  '  export KUBECONFIG=$(LABDIR)/kubeconfig MUSTER_INVENTORY=$(LABDIR)/inventory.yaml' \
+	  '  export KUBECONFIG=$(LABDIR)/kubeconfig' \
+	  '  export MUSTER_INVENTORY=$(LABDIR)/inventory.yaml' \
 	  '  $(BIN)/kubectl get pods -A -o wide' \
 	  '  $(BIN)/muster status' \
 	  '  $(BIN)/muster lab ssh --name $(LAB) w-1 -- curl -s http://10.77.0.11:30080/hostname' \
