@@ -234,6 +234,38 @@ func TestPlanSurvivesJSON(t *testing.T) {
 	})
 }
 
+// A link to a program that no earlier task installs would dangle.
+func TestProgramsAreInstalledBeforeTheirUse(t *testing.T) {
+	each(t, func(t *testing.T, c phases.Cluster, built plan.Plan) {
+		released := c
+		released.Artifacts = phasestest.Released()
+		for _, p := range []plan.Plan{built, whole(t, released)} {
+			for _, task := range p.Tasks {
+				for _, s := range task.Steps {
+					if use, ok := s.(step.Program); ok && !installs(p, task.ID(), task.Host, use.Target, map[plan.ID]bool{}) {
+						t.Errorf("%s: %s, which is not installed before", task.ID(), use)
+					}
+				}
+			}
+		}
+	})
+}
+
+// installs reports whether a task, or one that it needs, installs a file on a host.
+func installs(p plan.Plan, id plan.ID, host, path string, seen map[plan.ID]bool) bool {
+	if seen[id] {
+		return false
+	}
+	seen[id] = true
+	task := p.Tasks[slices.IndexFunc(p.Tasks, func(t plan.Task) bool { return t.ID() == id })]
+	for _, s := range task.Steps {
+		if install, ok := s.(step.Install); ok && task.Host == host && install.Path == path {
+			return true
+		}
+	}
+	return slices.ContainsFunc(task.Needs, func(need plan.ID) bool { return installs(p, need, host, path, seen) })
+}
+
 // A plan may be printed, saved and mailed.
 func TestPlanHoldsNoSecret(t *testing.T) {
 	secrets := map[string]*regexp.Regexp{

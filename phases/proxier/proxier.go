@@ -60,9 +60,13 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	var steps step.List
 	switch c.Network.Proxy {
 	case inventory.KubeProxy:
-		// The kubelet is the same program, which its phase uploads.
-		run.Needs = append(run.Needs, kubelet.Installed(h.Name))
-		steps, err = kubeProxy(c, h)
+		var proxy phases.Programs
+		if proxy, err = c.KubernetesPrograms("kube-proxy"); err != nil {
+			return nil, err
+		}
+		// Where the kubelet is the same file, its phase has uploaded it.
+		install.Steps, install.Needs = slices.Concat(install.Steps, proxy.Stage), append(install.Needs, kubelet.Installed(h.Name))
+		steps, err = kubeProxy(c, h, proxy)
 	case inventory.NoProxy:
 		steps = none(c, h)
 	default:
@@ -112,12 +116,8 @@ const (
 	handover = "muster-proxier-handover.service"
 )
 
-func kubeProxy(c phases.Cluster, h inventory.Host) (step.List, error) {
+func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.List, error) {
 	mode := c.Network.KubeProxyMode
-	programs, err := c.KubernetesPrograms("kube-proxy")
-	if err != nil {
-		return nil, err
-	}
 	kubeconfig, err := kubeconfig(c, h)
 	if err != nil {
 		return nil, err
