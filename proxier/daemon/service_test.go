@@ -200,6 +200,7 @@ func TestNothingWithoutTheHostsAddresses(t *testing.T) {
 			return watch(ctx, e)
 		}
 	}, objects()...)
+	// A loop that has not started gives no sign to wait for. One that has makes its first pass well within this time.
 	time.Sleep(300 * time.Millisecond)
 	if early := k.String(); strings.Contains(early, "server ") {
 		t.Errorf("a pass ran without the node ports:\n%s", early)
