@@ -76,7 +76,7 @@ nft 'add chain inet muster input { type filter hook input priority 0; policy dro
 	contains(t, kerneltest.Shell(t, "ip6tables-nft -S FORWARD"), "--ctstate RELATED,ESTABLISHED", "--mark 0x4000/0x4000")
 	contains(t, kerneltest.Shell(t, "nft list chain inet firewalld filter_INPUT"), "ip daddr 10.96.0.0/12", "ip6 daddr fd00:96::/112", "ct state established,related",
 		"meta mark & 0x00004000 != 0x00000000", `accept comment "muster-proxier"`)
-	contains(t, look(t), "has put in rules")
+	contains(t, look(t), "has added rules")
 	if strings.Contains(look(t), "Start with") {
 		t.Errorf("still asks for the integration:\n%s", look(t))
 	}
