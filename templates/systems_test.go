@@ -53,3 +53,17 @@ func TestUnitsWorkOnAllSystems(t *testing.T) {
 		}
 	}
 }
+
+// Once a unit of a slice has a CPUWeight, the kernel divides the CPU among all its
+// units by weight, and Nice only ranks the processes within each of them.
+func TestUnitsWithNiceHaveCPUWeight(t *testing.T) {
+	for name := range outputs() {
+		if !strings.HasSuffix(name, ".service") {
+			continue
+		}
+		unit := rendered(t, name)
+		if len(settings(unit, "Nice")) > 0 && len(settings(unit, "CPUWeight")) == 0 {
+			t.Errorf("%s: Nice has no effect on other units without CPUWeight", name)
+		}
+	}
+}
