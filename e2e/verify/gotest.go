@@ -15,7 +15,7 @@ import (
 	"syscall"
 )
 
-const tags = "vm,clients,soak"
+const tags = "vm,clients,soak,peers"
 
 // test is a test function.
 type test struct{ pkg, name string }
