@@ -56,7 +56,8 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags.BoolVar(&o.keep, "keep", false, "leave the lab running, and use the one that was left")
 	flags.IntVar(&o.atOnce, "at-once", 6, "processes that run at the same time, besides those of specs that only wait; serial specs run alone")
 	flags.IntVar(&o.batch, "batch", 6, "[Conformance] specs of one process: its start takes seconds, its results come at its end")
-	flags.DurationVar(&o.limit, "limit", 15*time.Minute, "how long one spec may take, on average over its process")
+	// The longest specs wait for 15 pods to end, one after the other, for a minute each.
+	flags.DurationVar(&o.limit, "limit", 30*time.Minute, "how long one spec may take, on average over its process")
 	flags.DurationVar(&o.budget, "budget", 4*time.Hour, "how long the lab may run; specs that have not ended by then are left for another run")
 	if err := flags.Parse(args); err != nil {
 		return o, err

@@ -18,6 +18,8 @@ printf 'root:x:0:\nnobody:x:65534:\n' >"$1/etc/group"
 # A spec that runs /bin/sh expects an error message of busybox. Those that run sh
 # expect variables such as data-1 to be passed on, which Debian's busybox and dash drop.
 ln -s /usr/bin/bash "$1/usr/local/bin/sh"
+# Specs expect one attempt, as busybox's wget makes. GNU's 20 take four minutes.
+echo 'tries = 1' >"$1/etc/wgetrc"
 
 install -m 755 "$2/agnhost" "$2/coredns" "$2/regression-issue-74839" "$2/sample-apiserver" "$1/"
 ln -s agnhost "$1/agnhost-2"
