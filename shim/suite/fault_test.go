@@ -82,7 +82,11 @@ func TestWorkersAreKilled(t *testing.T) {
 		clients.Go(func() {
 			for n := 0; !t.Failed() && int(kills.Load()) < wanted && time.Now().Before(enough); n++ {
 				lives.Add(1)
-				liveOnce(t, c, fmt.Sprintf("c%d-%d", client, n), uint32(n%200+1))
+				id := fmt.Sprintf("c%d-%d", client, n)
+				liveOnce(t, c, id, uint32(n%200+1))
+				if err := execWithOutput(steady, c.Dir, id); err != nil {
+					t.Errorf("exec %s: %v", id, err)
+				}
 			}
 		})
 	}

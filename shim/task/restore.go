@@ -24,8 +24,8 @@ func (s *Service) Restore(records []protocol.Record, held stdio.Files) error {
 		s.containers[ct.key()] = ct
 		s.adopt(ct, held)
 	}
-	// The remaining files belong to containers that are being created: their
-	// calls are repeated and open them again.
+	// The remaining files belong to containers that are being created and to
+	// processes that are being started: their calls are repeated and get them again.
 	held.Close()
 	return nil
 }
@@ -36,6 +36,11 @@ func (s *Service) adopt(ct *container, held stdio.Files) {
 		p.ended = make(chan struct{})
 		if p.Status == api.StatusPausing { // the call that pauses is repeated
 			p.Status = api.StatusRunning
+		}
+		if ct.awaitsLaunch(p) {
+			// A Start in progress is repeated, and connects and watches the process.
+			// A second copy of its streams would keep the output from ending.
+			continue
 		}
 		if files := takeFiles(held, ct.file(p, "")); len(files) > 0 {
 			ct.copyStreams(p, files)
@@ -56,6 +61,11 @@ func (s *Service) adopt(ct *container, held stdio.Files) {
 			s.config.Log.Warn("watch a container's memory", "container", ct.ID, "error", err)
 		}
 	}
+}
+
+// awaitsLaunch reports whether Start creates the process, and has not finished.
+func (c *container) awaitsLaunch(p *process) bool {
+	return p.Status == api.StatusCreated && (p != c.Init || c.Restore != "")
 }
 
 // takeFiles takes the files whose names begin with prefix.
