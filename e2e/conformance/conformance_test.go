@@ -358,3 +358,11 @@ func TestPassAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestReasonHasNoLocalPaths(t *testing.T) {
+	const reason = "error running /tmp/run-1/kubectl --server=https://10.77.0.11:6443 --kubeconfig=/tmp/run-1/kubeconfig exec a -- /bin/sh"
+	got := lineOf(spec{name: "one"}, map[string]result{"one": {State: failed, Reason: reason}}).Reason
+	if want := "error running kubectl exec a -- /bin/sh"; got != want {
+		t.Errorf("reason %q, want %q", got, want)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	_ "embed"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -140,13 +141,16 @@ func count(specs []spec, results map[string]result, nameOf func(spec) string) []
 	return slices.SortedFunc(maps.Values(totals), func(a, b total) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// localKubectl matches the part of a failed command that has this computer's paths.
+var localKubectl = regexp.MustCompile(`\S*/kubectl( --(server|kubeconfig)=\S+)*`)
+
 func lineOf(one spec, results map[string]result) line {
 	l := line{Name: strings.TrimPrefix(one.name, "["+one.sig+"] "), State: excluded, Reason: leftOut(one)}
 	if l.Reason != "" {
 		return l
 	}
 	r := results[one.name]
-	l.State, l.Reason = cmp.Or(r.State, notRun), r.Reason
+	l.State, l.Reason = cmp.Or(r.State, notRun), localKubectl.ReplaceAllString(r.Reason, "kubectl")
 	if r.State == failed && r.At != "" {
 		l.Reason += " (" + r.At + ")"
 	}
