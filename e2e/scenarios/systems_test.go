@@ -263,7 +263,7 @@ func (s servers) leave(t *testing.T) {
 func (s servers) groupRepaired(t *testing.T) {
 	const entry = "getent group " + templates.BalancerUser
 	before := s.on(t, "w-1", entry)
-	s.on(t, "w-1", "groupdel --force "+templates.BalancerUser)
+	s.on(t, "w-1", "groupdel -f "+templates.BalancerUser) // Ubuntu 22.04 rejects --force
 	s.muster(t, "apply")
 	if after := s.on(t, "w-1", entry); after != before {
 		t.Errorf("got %s, want %s", after, before)
