@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/pemcerts"
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // OIDC is an OpenID Connect provider, through which people log in. Without one Issuer
@@ -139,7 +140,7 @@ func auditPolicy(text []byte) (problem, hint string) {
 		Rules      []auditRule `yaml:"rules"`
 	}
 	if err := yaml.Unmarshal(text, &policy); err != nil {
-		return "is not an audit policy: " + err.Error(), example
+		return "is not an audit policy: " + yamlerror.Locate(text, err).Error(), example
 	}
 	if policy.APIVersion != "audit.k8s.io/v1" || policy.Kind != "Policy" || len(policy.Rules) == 0 {
 		return "is not an audit policy", example

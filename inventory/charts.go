@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // Chart is a release of Helm. It has one of Archive and Chart.
@@ -116,7 +118,7 @@ func chartArchive(data []byte) (problem, hint string) {
 
 func chartValues(text []byte) (problem, hint string) {
 	if err := yaml.Unmarshal(text, new(map[string]yaml.Node)); err != nil {
-		return "is not a YAML mapping: " + strings.Join(strings.Fields(err.Error()), " "), ""
+		return "is not a YAML mapping: " + strings.Join(strings.Fields(yamlerror.Locate(text, err).Error()), " "), ""
 	}
 	return "", ""
 }

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/internal/yamlerror"
 	"github.com/muster-project/muster/internal/yamlmerge"
 	"github.com/muster-project/muster/kubernetes"
 )
@@ -170,15 +171,15 @@ var unquoted = regexp.MustCompile(`[{,].*:\s*([^\s"'\[{,][^"'{},]*\[[0-9]+-[0-9]
 // syntaxFault takes the line out of yaml.v3's message: its errors have no field
 // for it.
 func syntaxFault(data []byte, err error) *Fault {
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
+	text := strings.TrimPrefix(yamlerror.Locate(data, err).Error(), "yaml: ")
 	fault := &Fault{Problem: "not YAML: " + text}
 	if m := regexp.MustCompile(`^line (\d+): (.*)`).FindStringSubmatch(text); m != nil {
 		fault.Line, _ = strconv.Atoi(m[1]) // digits by the expression above
 		fault.Problem = "not YAML: " + m[2]
 	}
 	for i, line := range bytes.Split(data, []byte("\n")) {
-		if n := i + 1; tabbed.Match(line) && (n == fault.Line || n == fault.Line+1) { // yaml.v3 often reports the line before
-			return &Fault{Line: n, Problem: "not YAML: the line is indented with a tab", Hint: "use spaces"}
+		if i+1 == fault.Line && tabbed.Match(line) {
+			return &Fault{Line: fault.Line, Problem: "not YAML: the line is indented with a tab", Hint: "use spaces"}
 		}
 		if m := unquoted.FindSubmatch(line); m != nil {
 			return &Fault{Line: i + 1, Problem: fmt.Sprintf("not YAML: %s has no quotes, which it needs between braces", m[1]), Hint: fmt.Sprintf("write %q", m[1])}

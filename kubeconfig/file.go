@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // file is a kubeconfig file as YAML nodes, which keep comments, order and unknown
@@ -56,7 +57,7 @@ func parse(data []byte) (*file, error) {
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 		return nil, errors.New("it holds only comments")
 	} else if err != nil {
-		return nil, fmt.Errorf("it is not YAML: %w", err)
+		return nil, fmt.Errorf("it is not YAML: %w", yamlerror.Locate(data, err))
 	}
 	if err := dec.Decode(&more); !errors.Is(err, io.EOF) {
 		return nil, errors.New("it holds more than one YAML document")

@@ -9,6 +9,8 @@ import (
 	"io"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // Decode reads one YAML document into out, a pointer to a struct. A key without a field
@@ -17,7 +19,7 @@ func Decode(data []byte, out any) error {
 	dec := yaml.NewDecoder(bytes.NewReader(data))
 	dec.KnownFields(true)
 	if err := dec.Decode(out); err != nil {
-		return err
+		return yamlerror.Locate(data, err)
 	}
 	if err := dec.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
 		return errors.New("more than one YAML document")

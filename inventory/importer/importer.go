@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/internal/yamlerror"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/inventory/draft"
 	"github.com/muster-project/muster/inventory/importer/internal/ansible"
@@ -208,7 +209,7 @@ func documents(text string) (all []*yaml.Node, err error) {
 		if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 			return all, nil
 		} else if err != nil {
-			return nil, err
+			return nil, yamlerror.Locate([]byte(text), err)
 		}
 		if doc.Content[0].Tag != "!!null" {
 			all = append(all, doc.Content[0])

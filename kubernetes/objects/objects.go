@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // Object is one API object.
@@ -47,7 +49,7 @@ func Parse(text string) ([]Object, error) {
 			all, err = add(all, &document)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("document %d: %w", n, err)
+			return nil, fmt.Errorf("document %d: %w", n, yamlerror.Locate([]byte(text), err))
 		}
 	}
 }

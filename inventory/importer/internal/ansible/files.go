@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/internal/yamlerror"
 )
 
 // extensions are tried in this order, and only the first match is read.
@@ -89,7 +90,7 @@ func readFile(path string, to Vars) error {
 		if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return err
+			return yamlerror.Locate([]byte(text), err)
 		}
 		vars, err := decode(doc.Content[0])
 		if err != nil {
