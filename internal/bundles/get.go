@@ -38,11 +38,15 @@ type Getter struct {
 // errNoRelease means that nothing was downloaded, and that nothing is known to be wrong with a release.
 var errNoRelease = errors.New("no release")
 
+// published reports whether this version of muster may have a release to download. A development version has one only on a mirror.
+func published() bool {
+	return os.Getenv(download.MirrorVariable) != "" || !strings.Contains(version.Version, "-dev") && !module.IsPseudoVersion("v"+version.Version)
+}
+
 // Get stores the bundle for a version of Kubernetes where Open finds it. It does nothing for a version of muster
 // that is not published, unless there is a mirror or g can build.
 func (g Getter) Get(ctx context.Context, kubernetes string) error {
-	published := os.Getenv(download.MirrorVariable) != "" || !strings.Contains(version.Version, "-dev") && !module.IsPseudoVersion("v"+version.Version)
-	if !published && g.Build == nil {
+	if !published() && g.Build == nil {
 		return nil
 	}
 	built, err := build.Bundles()
@@ -60,7 +64,7 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 			return nil
 		}
 	}
-	if err = errNoRelease; published {
+	if err = errNoRelease; published() {
 		err = g.download(ctx, kubernetes, dir)
 	}
 	switch {

@@ -94,6 +94,19 @@ func TestGet(t *testing.T) {
 	}
 }
 
+func TestMissingBundleOfDevelopmentVersion(t *testing.T) {
+	defer func(v string) { version.Version = v }(version.Version)
+	t.Setenv("MUSTER_MIRROR", "")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	for v, want := range map[string]bool{"0.2.0-dev": true, "0.2.0": false} {
+		version.Version = v
+		_, err := OpenStored("1.37.3")
+		if !Missing(err) || strings.Contains(err.Error(), "only from a mirror in $MUSTER_MIRROR") != want {
+			t.Errorf("muster %s: %v", v, err)
+		}
+	}
+}
+
 // A command that has waited for the build of another one uses its bundle.
 func TestGetBuildsOnce(t *testing.T) {
 	dir, g, _ := publish(t, version.Version)

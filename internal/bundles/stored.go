@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/download"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/version"
 )
@@ -93,8 +94,12 @@ func (e *noBundleError) Error() string {
 	near := kubernetes.Nearest(e.version).Version
 	where := fmt.Sprintf("there is no bundle for Kubernetes %s, which has everything that muster installs: neither the file %s beside muster or in this directory, nor %s",
 		e.version, bundle.PackedName(e.version, "amd64"), e.dir)
-	if near == e.version {
-		return fmt.Sprintf("%s; take the file from the release that muster is from, or run `muster bundle build --kubernetes %s`", where, e.version)
+	if near != e.version {
+		return fmt.Sprintf("%s; `muster bundle patch kubernetes=%s` creates it from official release files, or use %s", where, e.version, near)
 	}
-	return fmt.Sprintf("%s; `muster bundle patch kubernetes=%s` creates it from official release files, or use %s", where, e.version, near)
+	if !published() {
+		where += fmt.Sprintf("\nmuster %s is a development version, which downloads a bundle only from a mirror in $%s", version.Version, download.MirrorVariable)
+	}
+	return fmt.Sprintf("%s\ntake the file from the release that muster is from, and run muster in its directory; "+
+		"or, in muster's source tree, run `muster bundle build --kubernetes %s`", where, e.version)
 }
