@@ -209,6 +209,7 @@ const stillEvery = 15 * time.Second
 func (b builder) obtain(ctx context.Context, j job) (bundle.Artifact, error) {
 	r := j.recipe
 	event := Event{Artifact: r.name, Version: r.version}
+	event.Download = slices.ContainsFunc(r.makers, func(m maker) bool { _, is := m.(fetch); return is })
 	begin := time.Now()
 	tell := func(s Stage, a bundle.Artifact) {
 		event.Stage, event.Elapsed, event.Size, event.BlobSize = s, time.Since(begin), a.Size(), a.BlobSize()

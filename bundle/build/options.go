@@ -80,6 +80,7 @@ type Event struct {
 	Elapsed           time.Duration // since this artifact was begun
 	Size, BlobSize    int64         // bytes; with Made and Cached
 	Reason            string
+	Download          bool // the artifact is made from release files, and not compiled
 }
 
 // OutVariable is the environment variable that replaces the default directory of bundles.

@@ -74,7 +74,7 @@ func (o *bundlePatchOptions) run(ctx context.Context, s console.Streams, args []
 	console.PrintFolded(s.Err, "Downloading and compressing the release files; the rest is from "+base.Dir())
 	b, err := o.patch.Apply(ctx, base)
 	if errors.Is(err, download.ErrNotFound) {
-		return fmt.Errorf("patch bundle: %w\ncheck the version, and that a mirror has its files", err)
+		return fmt.Errorf("release files of %s not found: check the version, and that a mirror has them\n%w", strings.Join(args, " or "), err)
 	}
 	if err != nil {
 		return fmt.Errorf("patch bundle: %w", err)

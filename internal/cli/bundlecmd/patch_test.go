@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/bundle"
@@ -68,8 +69,17 @@ func TestPatchKeepsThePresentPatches(t *testing.T) {
 				publish(t, "dl.k8s.io/release/v1.37.4/bin/linux/amd64/"+program, program+".sha256")
 			}
 			o := bundlePatchOptions{choice: &bundleChoice{kubernetes: "1.37.3"}}
-			if err := o.run(t.Context(), console.Streams{Out: io.Discard, Err: io.Discard}, args); err != nil {
+			var progress strings.Builder
+			streams := console.Streams{Out: io.Discard, Err: &progress}
+			if err := o.run(t.Context(), streams, args); err != nil {
 				t.Fatal(err)
+			}
+			if !strings.Contains(progress.String(), "kubernetes 1.37.4: downloading") {
+				t.Errorf("the progress does not name the download:\n%s", &progress)
+			}
+			const missing = "release files of kubernetes=1.37.9 not found"
+			if err := o.run(t.Context(), streams, []string{"kubernetes=1.37.9"}); err == nil || !strings.HasPrefix(err.Error(), missing) {
+				t.Errorf("got %v, want %q", err, missing)
 			}
 			b, err := bundle.Open(filepath.Join(stored, "1.37.4"))
 			if err != nil {

@@ -48,11 +48,15 @@ func eventLine(e build.Event) string {
 		what = e.Artifact + " " + e.Version
 	}
 	seconds := fmt.Sprintf("%.1fs", e.Elapsed.Seconds())
+	making, made := "building", "built"
+	if e.Download {
+		making, made = "downloading and compressing", "downloaded"
+	}
 	switch e.Stage {
 	case build.Making:
-		return fmt.Sprintf("%s: building (%s)", what, seconds)
+		return fmt.Sprintf("%s: %s (%s)", what, making, seconds)
 	case build.Made:
-		return fmt.Sprintf("%s: built in %s, %s stored, %s unpacked", what, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
+		return fmt.Sprintf("%s: %s in %s, %s stored, %s unpacked", what, made, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
 	case build.Cached:
 		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
 	case build.Waiting:
