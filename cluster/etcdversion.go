@@ -195,7 +195,7 @@ func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
 		what = fmt.Sprintf("the members of %s, one after the other", ShortList(change.Members))
 	}
 	if change.Backup {
-		what = "after a backup, " + what
+		what = "with a backup at most an hour old, " + what
 	}
 	return fmt.Sprintf("etcd %s becomes %s, in a run of its own: %s. All other changes follow in a second run.", from, s.Etcd.Bundle, what)
 }

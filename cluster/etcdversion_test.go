@@ -169,7 +169,7 @@ func TestEtcdIsUpgradedBeforeKubernetes(t *testing.T) {
 	s.Inventory.Kubernetes = "1.37.3"
 	s.APIServers = map[string]cluster.APIVersion{"cp-1": {Version: "1.36.8", Emulated: "1.36"}}
 	goal := cluster.Converge{Drain: leave.Drain{Timeout: time.Minute}}
-	const want = "etcd 3.6.16 becomes 3.7.5, in a run of its own: after a backup, the members of cp-1, cp-2, cp-3, one after the other."
+	const want = "etcd 3.6.16 becomes 3.7.5, in a run of its own: with a backup at most an hour old, the members of cp-1, cp-2, cp-3, one after the other."
 	if got := s.AnnounceEtcd(s.State, goal); !strings.HasPrefix(got, want) {
 		t.Errorf("got %q", got)
 	}

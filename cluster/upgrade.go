@@ -57,6 +57,17 @@ func (s State) Upgrades(inv inventory.Inventory) bool {
 	return len(s.changing(inv, upgrade.APIServer))+len(s.changing(inv, upgrade.Kubelet)) > 0
 }
 
+// NeedsAcceptance reports whether an API server has the APIs of another minor version than the inventory's. An
+// upgrade keeps these until it is accepted.
+func (s State) NeedsAcceptance(inv inventory.Inventory) bool {
+	for _, v := range s.servers(inv) {
+		if v.Emulated != minorOf(inv.Kubernetes) {
+			return true
+		}
+	}
+	return false
+}
+
 // Impact is what an upgrade means for the programs that run in a cluster.
 type Impact struct {
 	Workloads upgrade.Workloads
@@ -238,7 +249,7 @@ func (c *Cluster) backupBefore(s State, g Goal) string {
 	case !s.backsUp() && !c.UpgradesEtcd(s, g):
 		return "without a backup, as " + noBackups
 	}
-	return "after a backup"
+	return "with a backup at most an hour old"
 }
 
 // nodesInTurn names the nodes of an upgrade, and what happens to their pods.

@@ -215,6 +215,23 @@ func TestAcceptChecksRemovedAPIs(t *testing.T) {
 	}
 }
 
+func TestNeedsAcceptance(t *testing.T) {
+	for _, c := range []struct {
+		from, emulated, to string
+		want               bool
+	}{
+		{"1.37.3", "1.37", "1.37.4", false},
+		{"1.36.8", "1.36", "1.37.3", true},
+		{"1.37.3", "1.36", "1.37.4", true}, // the upgrade before is not accepted yet
+	} {
+		inv := planner(t).Inventory
+		inv.Kubernetes = c.to
+		if got := upgradable(c.from, c.emulated).NeedsAcceptance(inv); got != c.want {
+			t.Errorf("%s with the APIs of %s, to %s: got %t", c.from, c.emulated, c.to, got)
+		}
+	}
+}
+
 func TestAnnounce(t *testing.T) {
 	for _, c := range []struct {
 		to    string
@@ -223,10 +240,10 @@ func TestAnnounce(t *testing.T) {
 		want  string
 	}{
 		{to: "1.36.8", state: upgradable("1.36.8", "1.36")},
-		{to: "1.37.3", state: upgradable("1.36.8", "1.36"), want: "Kubernetes 1.36.8 becomes 1.37.3: after a backup, the API server of cp-1, and then the nodes cp-1, w-1, w-2, which are drained in turn."},
+		{to: "1.37.3", state: upgradable("1.36.8", "1.36"), want: "Kubernetes 1.36.8 becomes 1.37.3: with a backup at most an hour old, the API server of cp-1, and then the nodes cp-1, w-1, w-2, which are drained in turn."},
 		{
 			to: "1.36.8", state: upgradable("1.37.3", "1.36"), goal: cluster.Converge{Older: true},
-			want: "Kubernetes 1.37.3 becomes 1.36.8: after a backup, the nodes cp-1, w-1, w-2, which are drained in turn, and then the API server of cp-1.",
+			want: "Kubernetes 1.37.3 becomes 1.36.8: with a backup at most an hour old, the nodes cp-1, w-1, w-2, which are drained in turn, and then the API server of cp-1.",
 		},
 		{to: "1.36.8", state: interrupted(), goal: cluster.Converge{Older: true}, want: "Kubernetes 1.37.3 becomes 1.36.8: without a backup, as no API server answers, the API server of cp-1."},
 		{

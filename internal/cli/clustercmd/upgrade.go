@@ -56,7 +56,10 @@ func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []str
 	case err != nil || o.DryRun:
 		return err
 	case r.Before.Upgrades(c.Inventory):
-		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that. If this is a new minor version, accept it once all works: `muster apply --accept-upgrade`.", c.Inventory.Cluster, c.Inventory.Kubernetes)
+		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that.", c.Inventory.Cluster, c.Inventory.Kubernetes)
+		if r.Before.NeedsAcceptance(c.Inventory) {
+			c.Say("Accept the new minor version once all works: `muster apply --accept-upgrade`.")
+		}
 	default:
 		c.Say("Cluster %s has Kubernetes %s already. `muster bundle versions` lists the versions.", c.Inventory.Cluster, c.Inventory.Kubernetes)
 	}

@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -175,5 +177,8 @@ func (c *Session) LogIn(ctx context.Context, k cluster.Kubeconfig) error {
 		what = "now has the cluster"
 	}
 	c.Say("%s %s. Try:\n  kubectl --context %s get nodes", k.Path, what, k.Context)
+	if _, err := exec.LookPath("kubectl"); err != nil && runtime.GOOS == "linux" {
+		c.Say("kubectl is not in $PATH. The bundle has it:\n  muster bundle extract kubectl --to ~/.local/bin")
+	}
 	return nil
 }
