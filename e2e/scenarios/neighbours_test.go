@@ -54,7 +54,8 @@ func TestNeighbours(t *testing.T) {
 		{"an old cluster's network comes up", func(t *testing.T) {
 			everywhere(`mkdir -p /etc/cni/net.d; echo '{"cniVersion": "1.0.0", "name": "old", "plugins": [{"type": "flannel"}]}' >/etc/cni/net.d/99-old.conflist
 				ip address add 10.244.77.1/24 dev cni0`)(t)
-			u.kubectl(t, "rollout", "restart", "deployment/hello")
+			// In a rollout the scheduler counts the old pods too, and may put both new ones on one host.
+			u.kubectl(t, "delete", "pods", "-l", "app=hello")
 			u.kubectl(t, "rollout", "status", "deployment/hello", "--timeout=8m")
 		}},
 	} {
