@@ -84,6 +84,9 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 			t.Logf("lab %s is left up", spec.Name)
 			return
 		}
+		if t.Failed() {
+			logConsoles(t, l, spec.Machines)
+		}
 		if err := l.Down(context.Background()); err != nil {
 			t.Errorf("take the lab down: %v", err)
 		}
@@ -98,6 +101,24 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 		t.Fatal(err)
 	}
 	return u
+}
+
+// logConsoles logs the end of each machine's console log, which is deleted with the lab. Only that shows a kernel panic.
+func logConsoles(t *testing.T, l *lab.Lab, machines []lab.Machine) {
+	const lastLines = 60
+	for _, m := range machines {
+		var text []byte
+		path, err := l.Console(m.Name)
+		if err == nil {
+			text, err = os.ReadFile(path)
+		}
+		if err != nil {
+			t.Logf("read the console log of %s: %v", m.Name, err)
+			continue
+		}
+		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+		t.Logf("console of %s:\n%s", m.Name, strings.Join(lines[max(0, len(lines)-lastLines):], "\n"))
+	}
 }
 
 // userIn returns a user without machines, whose files are in the directory of the programs.
