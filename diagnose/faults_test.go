@@ -166,7 +166,8 @@ const preface = `# Troubleshooting: what you see, what muster says, what to do
 
 ` + "`muster status`" + ` starts a pod on every node and tries from there what users need: the pods of the other nodes, the API, a name.
 Through the API it creates a pod in the namespace default as a dry run, and in kube-system a ReplicaSet without replicas and a pod that fits no node. The controller
-and the scheduler have to act on these, which are then deleted; one Event FailedScheduling stays. Each API server has to reach the kubelet of each ready node.
+and the scheduler have to act on these, or on the copies that follow every 15 seconds. All are then deleted; an Event FailedScheduling stays for each pod.
+Each API server has to reach the kubelet of each ready node.
 When a step of ` + "`init`, `join` or `apply`" + ` is not done in time, muster follows the chain from the unit to the name (unit, balancer,
 socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS) and shows the first broken link with that link's own evidence. Both speak of the
 faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one; this page is written by them.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/diagnose"
@@ -30,13 +31,18 @@ const (
 // actTime is how long a controller and the scheduler may take. A new leader needs 15 s, and then its caches.
 const actTime = 45 * time.Second
 
+// retryTime is how long a program has for an object before it gets another. The scheduler loses a write if its
+// connection closes, as it does when the scheduler finds a renewed certificate, and returns to that pod only after five
+// minutes (k8s.io/kubernetes/pkg/scheduler/util, Retriable).
+const retryTime = 15 * time.Second
+
 // TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
 // ReplicaSet without replicas has to be stored and seen by its controller, and the scheduler has to find that a
 // pod fits no node. No container runs, and the objects are deleted.
 func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
-	w := work{client{h, as}, NewName()}
+	w := work{client{h, as}}
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
-	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod); err != nil && !denied(err) {
+	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod, NewName()); err != nil && !denied(err) {
 		return []diagnose.Finding{*diagnose.NotCreated("pod", err)}
 	}
 	var all []diagnose.Finding
@@ -51,16 +57,13 @@ func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.
 	return all
 }
 
-type work struct {
-	client
-	name string
-}
+type work struct{ client }
 
 // actor is a program, and an object whose status it writes.
 type actor struct{ program, kind, collection, object string }
 
-func (w work) create(ctx context.Context, collection, object string) error {
-	return w.createFrom(ctx, collection, fmt.Appendf(nil, object, w.name))
+func (w work) create(ctx context.Context, collection, object, name string) error {
+	return w.createFrom(ctx, collection, fmt.Appendf(nil, object, name))
 }
 
 // denied reports whether an error is the decision of a webhook, an admission policy or a quota.
@@ -70,35 +73,56 @@ func denied(err error) bool {
 }
 
 func (w work) try(ctx context.Context, a actor) *diagnose.Finding {
-	path := a.collection + "/" + w.name
+	var names []string
+	var added time.Time
+	add := func(ctx context.Context) error {
+		name := NewName()
+		names, added = append(names, name), time.Now()
+		return w.create(ctx, a.collection, a.object, name)
+	}
 	defer func() { // what stays is deleted by a later test
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
 		defer cancel()
-		_ = errors.Join(w.remove(ctx, path), w.sweep(ctx, a.collection))
+		for _, name := range names {
+			_ = w.remove(ctx, a.collection+"/"+name)
+		}
+		_ = w.sweep(ctx, a.collection)
 	}()
-	if err := w.create(ctx, a.collection, a.object); denied(err) {
+	if err := add(ctx); denied(err) {
 		return diagnose.TestDenied(a.program, err)
 	} else if err != nil {
 		return diagnose.NotCreated(a.kind, err)
 	}
 	err := poll.Within(ctx, actTime, func(string) {}, func(ctx context.Context) (string, error) {
-		type acted struct {
-			Status struct {
-				ObservedGeneration int
-				Conditions         []struct{}
-			}
+		if time.Since(added) >= retryTime {
+			_ = add(ctx) // a quota may have room for only one
 		}
-		object, err := kube.Read[acted](host.Reader(ctx, w.host.API, w.as), path)
-		switch {
-		case err != nil:
-			return err.Error(), nil
-		case object.Status.ObservedGeneration == 0 && len(object.Status.Conditions) == 0:
-			return "a new " + a.kind + " gets no status", nil
+		waitsFor := w.awaited(ctx, a, names[0])
+		if waitsFor == "" || slices.ContainsFunc(names[1:], func(name string) bool { return w.awaited(ctx, a, name) == "" }) {
+			return "", nil
 		}
-		return "", nil
+		return waitsFor, nil
 	})
 	if err != nil {
 		return diagnose.Idle(a.program, err)
 	}
 	return nil
+}
+
+// awaited returns what an object still lacks, or "" if the program has written its status.
+func (w work) awaited(ctx context.Context, a actor, name string) string {
+	type acted struct {
+		Status struct {
+			ObservedGeneration int
+			Conditions         []struct{}
+		}
+	}
+	object, err := kube.Read[acted](host.Reader(ctx, w.host.API, w.as), a.collection+"/"+name)
+	switch {
+	case err != nil:
+		return err.Error()
+	case object.Status.ObservedGeneration == 0 && len(object.Status.Conditions) == 0:
+		return "a new " + a.kind + " gets no status"
+	}
+	return ""
 }

@@ -66,3 +66,57 @@ func TestTryWork(t *testing.T) {
 		})
 	}
 }
+
+// slowScheduler never writes the status of the first pods, and writes that of the others after a delay.
+type slowScheduler struct {
+	workAPI
+	lost, quota int // numbers of pods; a quota of 0 is none
+	delay       time.Duration
+	created     []createdPod
+}
+
+type createdPod struct {
+	body string
+	at   time.Time
+}
+
+func (s *slowScheduler) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+	_, name, isPod := strings.Cut(c.Path, "/kube-system/pods")
+	switch {
+	case isPod && c.Method == http.MethodPost && s.quota > 0 && len(s.created) >= s.quota:
+		return nil, &host.StatusError{Code: http.StatusForbidden}
+	case isPod && c.Method == http.MethodPost:
+		s.created = append(s.created, createdPod{string(c.Body), time.Now()})
+	case isPod && c.Method == http.MethodGet:
+		i := slices.IndexFunc(s.created, func(p createdPod) bool { return strings.Contains(p.body, strings.TrimPrefix(name, "/")) })
+		if i < s.lost || time.Since(s.created[i].at) < s.delay {
+			return []byte("{}"), nil
+		}
+	}
+	return s.workAPI.Call(ctx, as, c)
+}
+
+// A scheduler that loses a write, or is slow, is not idle.
+func TestTryWorkSlowScheduler(t *testing.T) {
+	for name, c := range map[string]struct {
+		api  slowScheduler
+		idle bool
+		pods int
+	}{
+		"prompt":                {pods: 1},
+		"one write lost":        {api: slowScheduler{lost: 1}, pods: 2},
+		"two writes lost":       {api: slowScheduler{lost: 2}, pods: 3},
+		"all writes lost":       {api: slowScheduler{lost: 10}, pods: 3, idle: true},
+		"slow":                  {api: slowScheduler{delay: 40 * time.Second}, pods: 3},
+		"slow, room for a pod":  {api: slowScheduler{delay: 40 * time.Second, quota: 1}, pods: 1},
+		"slower than the limit": {api: slowScheduler{delay: 50 * time.Second}, pods: 3, idle: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.api.objects = map[string]bool{}
+			found := pod.TryWork(t.Context(), &host.Host{API: &c.api, Now: time.Now}, host.Credentials{})
+			if idle := len(found) > 0; idle != c.idle || len(c.api.created) != c.pods || len(c.api.objects) > 0 {
+				t.Errorf("%s: found %v with %d pods, want idle %t with %d; left %v", name, found, len(c.api.created), c.idle, c.pods, c.api.objects)
+			}
+		})
+	}
+}
