@@ -55,7 +55,7 @@ func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
 func (c *Cluster) runRemoval(ctx context.Context, r Result) (Result, error) {
 	r, err := c.execute(ctx, r)
 	if err == nil && len(r.Plan.LeftOut) > 0 {
-		err = &LeftOutError{r.Plan.LeftOut, "run `muster apply`, so that they refuse the certificates of the removed hosts, too,"}
+		err = &LeftOutError{r.Plan.LeftOut, "the certificates of the removed hosts are still accepted there: run `muster apply`"}
 	}
 	return r, err
 }
