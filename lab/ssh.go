@@ -26,6 +26,9 @@ const (
 	// sshTry bounds one try: a handshake with a machine that is up and has one
 	// busy core takes less than a second.
 	sshTry = 10 * time.Second
+	// emulatedSSHTry is sshTry for a machine that QEMU emulates. A login there
+	// takes 5 to 15 seconds on two shared cores.
+	emulatedSSHTry = 10 * sshTry
 )
 
 // SSH gives the command line of the system's ssh client for a machine; words
@@ -135,7 +138,11 @@ func (l *Lab) dial(ctx context.Context, m machineRecord) (*ssh.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read known hosts: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, sshTry)
+	limit := sshTry
+	if m.system().emulated {
+		limit = emulatedSSHTry
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(m.SSHPort))
 	var dialer net.Dialer
