@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -117,6 +118,7 @@ func logConsoles(t *testing.T, l *lab.Lab, machines []lab.Machine) {
 			continue
 		}
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "veth") }) // several for each pod
 		t.Logf("console of %s:\n%s", m.Name, strings.Join(lines[max(0, len(lines)-lastLines):], "\n"))
 	}
 }
