@@ -40,6 +40,7 @@ func connect(ctx context.Context, hops []hop, o Options) (c *Conn, err error) {
 	last := len(hops) - 1
 	for range 3 {
 		c = &Conn{target: hops[last], options: o, freed: make(chan struct{})}
+		c.options.Timeout = max(o.Timeout, c.target.timeout)
 		if last > 0 {
 			if c.via, err = bastions.get(ctx, hops[:last], o); err != nil {
 				return nil, err
@@ -196,8 +197,11 @@ func (c *Conn) stream(ctx context.Context) (net.Conn, error) {
 		return c.via.conn.DialContext(ctx, "tcp", c.Address())
 	case c.target.proxy != "":
 		return startProxy(c.target.proxy)
+	case c.options.Dial != nil:
+		return c.options.Dial(ctx, c.target.network, c.Address())
 	}
-	return c.options.Dial(ctx, c.target.network, c.Address())
+	dialer := net.Dialer{Timeout: c.options.Timeout} // which divides that among the addresses of a name
+	return dialer.DialContext(ctx, c.target.network, c.Address())
 }
 
 // handshake logs in. It takes no context: closing the stream ends it.

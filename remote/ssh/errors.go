@@ -157,6 +157,8 @@ func (e *UnreachableError) remedy() string {
 		return "is that server up, and are its MaxStartups high enough? ProxyJump needs one login for all hosts"
 	case SlowAgent:
 		return "does it wait for a PIN, a confirmation or a touch of the key? It gets one request for each host"
+	case Timeout:
+		return "is the machine up, and does a firewall let this port through? If it is only slow, raise ConnectTimeout in ~/.ssh/config"
 	case TooOld:
 		return "update the machine's SSH server: it offers only what is no longer safe"
 	}

@@ -31,7 +31,8 @@ type Options struct {
 	// return a SudoError. Use the same for all connections.
 	Sudo *SudoPassword
 	// Timeout limits connecting and logging in to each machine of a chain; 15 s
-	// if zero. Waiting for the SSH agent does not count, and may take eight times as long.
+	// if zero. A longer ConnectTimeout in OpenSSH's configuration replaces it for that
+	// machine. Waiting for the SSH agent does not count, and may take eight times as long.
 	Timeout time.Duration
 	// KeepAlive is the interval of keepalives on an idle connection; 20 s if
 	// zero. A dead link is detected after at most three times as long: a host that
@@ -50,9 +51,6 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.Timeout = cmp.Or(o.Timeout, 15*time.Second)
 	o.KeepAlive = cmp.Or(o.KeepAlive, 20*time.Second)
-	if o.Dial == nil {
-		o.Dial = (&net.Dialer{Timeout: o.Timeout}).DialContext // which divides that among the addresses of a name
-	}
 	if o.Logf == nil {
 		o.Logf = func(string, ...any) {}
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
@@ -327,4 +328,37 @@ func TestWithoutOpenSSHsClient(t *testing.T) {
 		t.Error(err)
 	}
 	mustContain(t, log.String(), ".ssh/config is not applied", "openssh-client")
+}
+
+// TestConnectTimeout logs in to a slow server, for which Options.Timeout is too short.
+func TestConnectTimeout(t *testing.T) {
+	f := newFixture(t, nil)
+	f.server.Break(sshtest.Faults{Delay: 20 * time.Millisecond})
+	o := f.options()
+	o.Timeout = 10 * time.Millisecond
+	f.config(t, "Host other\n\tConnectTimeout 5m\n")
+	err := f.try(t, f.host(), o)
+	if un, ok := errors.AsType[*ssh.UnreachableError](err); !ok || un.Reason != ssh.Timeout {
+		t.Fatalf("got %v; want a timeout", err)
+	}
+	mustContain(t, err.Error(), "ConnectTimeout")
+
+	f.config(t, "Host 127.0.0.1\n\tConnectTimeout 5m\n")
+	if err := f.try(t, f.host(), o); err != nil {
+		t.Errorf("with ConnectTimeout: %v", err)
+	}
+}
+
+// TestShortConnectTimeout checks that ConnectTimeout never lowers the limit.
+func TestShortConnectTimeout(t *testing.T) {
+	f := newFixture(t, nil)
+	f.server.Freeze()
+	f.config(t, "ConnectTimeout 1\n")
+	o := f.options()
+	o.Timeout = 1100 * time.Millisecond
+	err := f.try(t, f.host(), o)
+	if err == nil {
+		t.Fatal("no error")
+	}
+	mustContain(t, err.Error(), "after 1.1s")
 }

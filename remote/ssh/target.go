@@ -43,6 +43,7 @@ type hop struct {
 	hostKey      string
 	firstContact string
 	algorithms   algorithms
+	timeout      time.Duration // ConnectTimeout; 0 if it is not set
 	bastion      bool
 }
 
@@ -116,6 +117,11 @@ func (r router) hop(s inventory.SSH, config settings) (hop, error) {
 	var err error
 	if h.algorithms, err = configured(config); err != nil {
 		return hop{}, fmt.Errorf("reach %s: %s allows only %w", s.Host, r.client.source, err)
+	}
+	if seconds := config.value("connecttimeout"); seconds != "" {
+		if h.timeout, err = time.ParseDuration(seconds + "s"); err != nil {
+			return hop{}, fmt.Errorf("read the SSH configuration %s: invalid ConnectTimeout for %s: %w", r.client.source, s.Host, err)
+		}
 	}
 	switch config.get("addressfamily") {
 	case "inet":
