@@ -7,6 +7,7 @@ package scenarios
 import (
 	"bufio"
 	"errors"
+	"go/build"
 	"io"
 	"os"
 	"os/exec"
@@ -32,12 +33,12 @@ type otherNetwork struct {
 func newOtherNetwork(t *testing.T, name, otherNode string, machines ...lab.Machine) otherNetwork {
 	script, err := filepath.Abs("testdata/networks/" + name + ".sh")
 	must(t, err)
-	build := exec.CommandContext(t.Context(), "sh", "-eu", script)
-	build.Dir = t.TempDir()
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", build, err, out)
+	cmd := exec.CommandContext(t.Context(), "sh", "-eu", script)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}
-	return otherNetwork{newUser(t, lab.Spec{Name: "e2e-" + name, Machines: machines}), build.Dir, []string{"w-1", otherNode}}
+	return otherNetwork{newUser(t, lab.Spec{Name: "e2e-" + name, Machines: machines}), cmd.Dir, []string{"w-1", otherNode}}
 }
 
 // sendImages runs a command on machines, with an archive as its input.
@@ -93,6 +94,7 @@ func TestCalico(t *testing.T) {
 func TestCilium(t *testing.T) {
 	t.Setenv("MUSTER_BUNDLE", filepath.Join(t.TempDir(), "bundle"))
 	n := newOtherNetwork(t, "cilium", "w-2", lab.Machine{Name: "cp-1"}, lab.Machine{Name: "w-1", System: "emulated"}, lab.Machine{Name: "w-2", System: "emulated"})
+	n.sshConfig(t, "ConnectTimeout 100\n") // a login to a busy worker takes more than 15 seconds
 	n.muster(t, "bundle", "build", "--only", "helm")
 	n.muster(t, "bundle", "extract", "helm", "--to", n.dir)
 	n.edit(t, "\nhosts:\n", "\nnetwork: {cni: custom}\nhosts:\n")
@@ -126,6 +128,16 @@ func TestCilium(t *testing.T) {
 			n.exits(t, 0, "1 of 1", "status", "w-1", "w-2")
 		}},
 	})
+}
+
+// sshConfig gives muster a home directory with this OpenSSH configuration. All caches stay where they are.
+func (n otherNetwork) sshConfig(t *testing.T, text string) {
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	home := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(home, ".ssh"), 0o700))
+	must(t, os.WriteFile(filepath.Join(home, ".ssh", "config"), []byte(text), 0o600))
+	n.env = append(n.env, "HOME="+home, "XDG_CACHE_HOME="+cache, "GOPATH="+build.Default.GOPATH)
 }
 
 // serveCompiler runs clang on this computer for Cilium's agents. Emulated, it needs more than the five
