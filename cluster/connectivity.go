@@ -33,7 +33,8 @@ type connected interface {
 // as peers says; 0 is all in small clusters. With underlay the test pods have addresses of the machines'
 // network, which is an error in a cluster without those.
 func (c *Cluster) Connectivity(ctx context.Context, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
-	c.Pool.LinkAll(ctx, c.involved(nodes))
+	// A slow host must not spend podTime on the start of its muster-node. Later calls return the errors.
+	_ = c.Pool.Reach(ctx, c.involved(nodes))
 	return testConnectivity(ctx, c.Inventory, c.Pool, nodes, peers, underlay)
 }
 
