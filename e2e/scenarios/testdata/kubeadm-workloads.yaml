@@ -1,3 +1,5 @@
+# The pods request CPU time: on a busy host with one CPU, a BestEffort pod can wait for longer than agnhost's timeout of 5 s.
+# 40m is what fits beside a control plane, both pods of CoreDNS and what muster reserves.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: hello}
@@ -13,6 +15,7 @@ spec:
       - name: hello
         image: IMAGE
         args: [netexec, --http-port=8080, --delay-shutdown=15]
+        resources: {requests: {cpu: 40m}}
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 3, timeoutSeconds: 10}
 ---
 apiVersion: v1
@@ -33,6 +36,7 @@ spec:
   - name: client
     image: IMAGE
     args: [netexec, --http-port=8080]
+    resources: {requests: {cpu: 40m}}
     ports: [{containerPort: 8080, hostPort: 8088}]
 ---
 apiVersion: v1
