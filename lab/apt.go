@@ -5,66 +5,28 @@ package lab
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/computer"
 )
 
-// sourcePackage is Debian's package of the kernel's source.
-const sourcePackage = "linux-source-6.12"
-
-// Packages lists the Debian packages that a lab needs to be installed, sorted.
-// All but openssh-client only serve to fill the cache.
+// Packages lists the Debian packages that a lab needs on this computer, sorted.
 func Packages() []string {
-	return []string{
-		"bc", "bison", "e2fsprogs", "flex", "gcc", "libc6-dev", "libelf-dev", "libssl-dev",
-		sourcePackage, "make", "mmdebstrap", "openssh-client", "xz-utils",
-	}
+	driver, _ := computer.BestDriver() // Up reports the error
+	return computer.Packages(driver.Tools())
 }
 
-// checkPackages returns an error that names the missing packages, with the
-// command that installs them.
-func checkPackages(ctx context.Context) error {
-	args := append([]string{"--show", "--showformat=${Package} ${db:Status-Status}\n"}, Packages()...)
-	cmd := exec.CommandContext(ctx, "dpkg-query", args...)
-	out, err := cmd.Output()
-	// Its exit code is 1 if a package is unknown; it lists the others.
-	if err != nil && len(out) == 0 && ctx.Err() == nil && cmd.ProcessState == nil {
-		return fmt.Errorf("ask for installed packages: %w: the lab needs Debian's package tools to build its kernel and root image", err)
-	}
-	if err := ctx.Err(); err != nil {
-		return context.Cause(ctx)
-	}
-	if missing := missingPackages(string(out), Packages()); len(missing) > 0 {
-		list := strings.Join(missing, " ")
-		return fmt.Errorf("packages that the lab is built with are missing: %s: run apt-get install --yes %s", list, list)
-	}
-	return nil
-}
-
-// missingPackages compares the wanted packages with the output of dpkg-query.
-func missingPackages(installed string, want []string) []string {
-	has := map[string]bool{}
-	for line := range strings.Lines(installed) {
-		if name, ok := strings.CutSuffix(strings.TrimSpace(line), " installed"); ok {
-			has[name] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(want), func(p string) bool { return has[p] })
-}
-
-// packageVersion gives the installed version of a package.
-func packageVersion(ctx context.Context, name string) (string, error) {
-	out, err := output(ctx, "dpkg-query", "--show", "--showformat=${Version}", name)
-	if err != nil {
-		return "", fmt.Errorf("%w: run apt-get install --yes %s", err, name)
-	}
-	return strings.TrimSpace(out), nil
-}
+// stableSuite is the release of Debian that has the kernel's source. It is also the
+// default system on a computer that does not run Debian.
+const stableSuite = "trixie"
 
 // mirrors are the package sources that a root image is made from, as lines of
-// sources.list, and the name of the release that they have in common.
+// sources.list, and the name of the release that they have in common. Without lines,
+// mmdebstrap uses Debian's public mirror.
 type mirrors struct {
 	suite string
 	lines []string
@@ -75,6 +37,9 @@ func (m mirrors) of(suite string) mirrors {
 	if suite == "" || suite == m.suite {
 		return m
 	}
+	if len(m.lines) == 0 {
+		return mirrors{suite: suite}
+	}
 	archive := strings.Fields(m.lines[0])[1]
 	return mirrors{suite, []string{"deb " + archive + " " + suite + " main"}}
 }
@@ -83,13 +48,16 @@ func (m mirrors) of(suite string) mirrors {
 const indexFormat = "$(CREATED_BY)|$(ORIGIN)|$(COMPONENT)|$(CODENAME)|$(REPO_URI)|$(RELEASE)"
 
 // findMirrors reads this computer's own apt configuration: it names mirrors
-// that work here.
+// that work here, if it has Debian's.
 func findMirrors(ctx context.Context) (mirrors, error) {
 	out, err := output(ctx, "apt-get", "indextargets", "--format", indexFormat)
 	if err != nil {
 		return mirrors{}, err
 	}
-	return parseMirrors(out)
+	if found, err := parseMirrors(out); err == nil {
+		return found, nil
+	}
+	return mirrors{suite: stableSuite}, nil
 }
 
 // parseMirrors picks Debian's own main archive with its updates from the
@@ -114,8 +82,7 @@ func parseMirrors(out string) (mirrors, error) {
 		}
 	}
 	if found.suite == "" {
-		return found, fmt.Errorf("apt-get indextargets lists no Debian release with component main: " +
-			"add one to /etc/apt/sources.list.d and run apt-get update")
+		return found, errors.New("apt lists no release of Debian")
 	}
 	for _, u := range updates {
 		if strings.Contains(u, " "+found.suite+"-") && !slices.Contains(found.lines, u) {

@@ -54,6 +54,13 @@ func keyOf(inputs ...string) string {
 	return hex.EncodeToString(h.Sum(nil))[:16]
 }
 
+func (c cache) path(p product) string { return filepath.Join(c.dir, p.kind+"-"+p.key) }
+
+func (c cache) has(p product) bool {
+	_, err := os.Stat(c.path(p))
+	return err == nil
+}
+
 // get returns the product's directory, and builds the product if necessary.
 func (c cache) get(ctx context.Context, p product, say func(what string)) (string, error) {
 	unlock, err := lock(ctx, filepath.Join(c.dir, p.kind+".lock"), alone, func() { say("waiting for another muster that builds it") })
@@ -61,7 +68,7 @@ func (c cache) get(ctx context.Context, p product, say func(what string)) (strin
 		return "", err
 	}
 	defer unlock() //nolint:errcheck // the lock ends with its descriptor either way
-	dir := filepath.Join(c.dir, p.kind+"-"+p.key)
+	dir := c.path(p)
 	now := time.Now()
 	// The time of last use decides what prune removes.
 	if err := os.Chtimes(dir, now, now); err == nil {

@@ -58,7 +58,7 @@ func (l *Lab) start(ctx context.Context, ns netns.NsHandle, m machineRecord) err
 		return err
 	}
 	core := m.Core
-	if m.system().emulated { // QEMU does not suffer from being moved
+	if l.record.systemOf(m).qemu { // QEMU does not suffer from being moved
 		core = -1
 	}
 	err = onThread(ns, core, func() error {
@@ -97,7 +97,7 @@ func (l *Lab) launch(m machineRecord) launch {
 	gateway := netip.MustParseAddr(gatewayAddress)
 	return launch{
 		Name: m.Name, Dir: l.dir.machine(m.Name), Kernel: l.dir.path(kernelFile), Base: l.dir.path(m.system().image()), Console: l.dir.machine(m.Name, consoleFile),
-		System: m.system(), MemoryMiB: m.MemoryMiB, Tap: tapOf(m.Address), MAC: macOf(m.Address), Gateway: gateway,
+		System: l.record.systemOf(m), MemoryMiB: m.MemoryMiB, Tap: tapOf(m.Address), MAC: macOf(m.Address), Gateway: gateway,
 		Address:  netip.PrefixFrom(m.Address, netip.MustParsePrefix(networkPrefix).Bits()),
 		Address6: netip.PrefixFrom(address6Of(m.Address), netip.MustParsePrefix(networkPrefix6).Bits()),
 		Gateway6: address6Of(gateway),

@@ -54,7 +54,7 @@ const (
 )
 
 func (l *Lab) driverOf(m machineRecord) driver {
-	if m.system().emulated {
+	if l.record.systemOf(m).qemu {
 		return qemu{}
 	}
 	return l.driver

@@ -55,11 +55,27 @@ func FuzzParseMirrors(f *testing.F) {
 	})
 }
 
-func TestMissingPackages(t *testing.T) {
-	out := "bc installed\nflex config-files\nmake installed\ngcc not-installed\n"
-	got := missingPackages(out, []string{"bc", "bison", "flex", "gcc", "make"})
-	if want := []string{"bison", "flex", "gcc"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+func TestMirrorsOnUbuntu(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "apt-get"), []byte("#!/bin/sh\necho 'Packages|Ubuntu|main|noble|http://mirror.test/|noble'"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	m := must[mirrors](t)(findMirrors(t.Context()))
+	for suite, want := range map[string]string{"": " trixie /tree", "bullseye": " bullseye /tree"} {
+		if got := strings.Join(debootstrap(m.of(suite), "/tree", "minbase", nil), " "); !strings.HasSuffix(got, want) {
+			t.Errorf("%s does not end with %q", got, want)
+		}
+	}
+}
+
+func TestKernelFitsTheRegisters(t *testing.T) {
+	avx2, avx512, amx := kernelBuild{registerBytes: 832}, kernelBuild{registerBytes: 2696}, kernelBuild{registerBytes: 11008}
+	if avx2.product().key != avx512.product().key || amx.product().key == avx512.product().key {
+		t.Error("want one kernel for all registers that fit the buffer, and another for larger ones")
+	}
+	if changes := amx.changes(); !strings.Contains(changes[len(changes)-1].after, "11008") || !strings.Contains(amx.config(), "STACK_ORDER=4") {
+		t.Error("the buffer or the stacks are too small for AMX")
 	}
 }
 
@@ -198,6 +214,9 @@ func TestTailKeepsTheEnd(t *testing.T) {
 		if n, err := out.Write([]byte(s)); n != len(s) || err != nil {
 			t.Fatal(n, err)
 		}
+	}
+	if got := out.progress(12, time.Minute) + "; " + out.progress(0, time.Minute); got != "25%, about 3 min left; d" {
+		t.Errorf("progress: %s", got)
 	}
 	if out.last() != "d" || out.String() != "bc\nd\npart" {
 		t.Errorf("last %q, all %q", out.last(), out.String())

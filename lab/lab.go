@@ -50,7 +50,7 @@ func Open(name string) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Lab{dir: d, record: r, driver: uml{memory: umlMemory}}, nil
+	return &Lab{dir: d, record: r, driver: uml{}}, nil
 }
 
 // Names lists the labs of this user, sorted, including incomplete ones.

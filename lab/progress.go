@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os/exec"
 	"strings"
 	"sync"
@@ -53,7 +54,7 @@ func (t *teller) about(part string) func(what string) {
 }
 
 // tellEvery is the minimum time between two reports.
-const tellEvery = 5 * time.Second
+const tellEvery = 2 * time.Minute
 
 // errorLines is how much of a failed program's output is shown.
 const errorLines = 12
@@ -61,7 +62,13 @@ const errorLines = 12
 // runTold runs a program that takes long, reports its last output now and then,
 // and kills it with its children when the context ends.
 func runTold(ctx context.Context, say func(string), dir, what string, argv ...string) error {
+	return runCounted(ctx, say, dir, what, 0, argv...)
+}
+
+// runCounted is runTold for a program that prints about a known number of lines, from which it estimates the time left.
+func runCounted(ctx context.Context, say func(string), dir, what string, lines int, argv ...string) error {
 	say(what)
+	begun := time.Now()
 	out := &tail{keep: errorLines}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir = dir
@@ -89,7 +96,7 @@ func runTold(ctx context.Context, say func(string), dir, what string, argv ...st
 			}
 			return err
 		case <-tick.C:
-			say(strings.TrimSuffix(what+": "+out.last(), ": "))
+			say(strings.TrimSuffix(what+": "+out.progress(lines, time.Since(begun)), ": "))
 		}
 	}
 }
@@ -98,6 +105,7 @@ func runTold(ctx context.Context, say func(string), dir, what string, argv ...st
 type tail struct {
 	mu    sync.Mutex
 	keep  int
+	count int // of all lines so far
 	lines []string
 	part  []byte // the unfinished last line
 }
@@ -112,11 +120,24 @@ func (t *tail) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		if line := strings.TrimSpace(string(t.part[:end])); line != "" {
+			t.count++
 			t.lines = append(t.lines, line)
 			t.lines = t.lines[max(0, len(t.lines)-t.keep):]
 		}
 		t.part = t.part[end+1:]
 	}
+}
+
+// progress returns an estimate while fewer lines than expected were written, and otherwise the last line.
+func (t *tail) progress(expected int, elapsed time.Duration) string {
+	t.mu.Lock()
+	count := t.count
+	t.mu.Unlock()
+	if count == 0 || count >= expected {
+		return t.last()
+	}
+	left := elapsed * time.Duration(expected-count) / time.Duration(count)
+	return fmt.Sprintf("%d%%, about %.0f min left", 100*count/expected, math.Ceil(left.Minutes()))
 }
 
 func (t *tail) last() string {

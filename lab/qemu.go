@@ -14,14 +14,37 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/computer"
 )
 
-// qemu emulates machines with Debian's kernel, which has what User Mode Linux lacks: a JIT compiler for eBPF, BTF and
-// perf events. It does not use KVM.
+// qemu runs machines with Debian's kernel, which has what User Mode Linux lacks: a JIT compiler for eBPF, BTF and
+// perf events. Without KVM it emulates them.
 type qemu struct{ signaled }
 
 // qemuMonitor is the name of two pipes in the machine's directory, with .in and .out.
 const qemuMonitor = "monitor"
+
+// The files that boot a root image have its name with these endings.
+const (
+	kernelSuffix = ".vmlinuz"
+	initrdSuffix = ".initrd"
+)
+
+// qemuArguments returns those of a machine with the kernel of an image, whose first disk is its root.
+func qemuArguments(image string, memoryMiB int, kernel ...string) []string {
+	accelerator, cpu := "tcg", "Nehalem" // emulated, newer vector instructions are slower than the code without them
+	if computer.HasKVM() {
+		accelerator, cpu = "kvm", "host"
+	}
+	return []string{
+		"-nodefaults", "-no-user-config", "-display", "none", "-machine", "pc,accel=" + accelerator, "-cpu", cpu, "-m", strconv.Itoa(memoryMiB),
+		"-kernel", image + kernelSuffix, "-initrd", image + initrdSuffix,
+		// See umlArguments for highres.
+		"-append", "root=/dev/vda rw console=ttyS0 quiet mitigations=off highres=off init_on_alloc=0 " + strings.Join(kernel, " "),
+		"-device", "virtio-rng-pci", "-serial", "stdio",
+	}
+}
 
 func (qemu) Start(ctx context.Context, m launch) (Process, error) {
 	if _, err := os.Stat(filepath.Join(m.Dir, diskFile)); err != nil {
@@ -29,38 +52,19 @@ func (qemu) Start(ctx context.Context, m launch) (Process, error) {
 			return Process{}, err
 		}
 	}
-	cmd := exec.Command(emulator,
-		"-nodefaults", "-no-user-config", "-display", "none", "-machine", "pc,accel=tcg", "-m", strconv.Itoa(m.MemoryMiB),
-		"-cpu", "Nehalem", // newer vector instructions are slower than the code without them
-		"-kernel", "vmlinuz", "-initrd", "initrd",
-		// See umlArguments for highres.
-		"-append", "root=/dev/vda rw init=/boot/init console=ttyS0 quiet mitigations=off highres=off init_on_alloc=0 "+strings.Join(m.kernelArguments(), " "),
+	cmd := exec.Command(emulator, append(qemuArguments(m.Base, m.MemoryMiB, append(m.kernelArguments(), "init=/boot/init")...),
 		"-drive", "if=virtio,format=qcow2,file="+diskFile,
 		"-drive", "if=virtio,format=raw,readonly=on,file="+seedFile,
 		"-nic", "tap,model=virtio-net-pci,script=no,downscript=no,ifname="+m.Tap+",mac="+m.MAC,
-		"-device", "virtio-rng-pci", "-serial", "stdio", "-monitor", "pipe:"+qemuMonitor)
+		"-monitor", "pipe:"+qemuMonitor)...)
 	return m.start(cmd)
 }
 
 // createEmulated fills a machine's directory. The disk is last, and shows that it is complete.
 func createEmulated(ctx context.Context, m launch) error {
-	for _, program := range []string{emulator, "qemu-img"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w: run apt-get install --yes %s", err, strings.Join(EmulatorPackages(), " "))
-		}
-	}
 	for _, end := range []string{".in", ".out"} {
 		if err := unix.Mkfifo(filepath.Join(m.Dir, qemuMonitor+end), 0o600); err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("create the pipe of QEMU's monitor: %w", err)
-		}
-	}
-	for _, name := range []string{"vmlinuz", "initrd"} {
-		data, err := output(ctx, "debugfs", "-R", "cat /boot/"+name, m.Base)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(m.Dir, name), []byte(data), 0o600); err != nil {
-			return err
 		}
 	}
 	_, err := output(ctx, "qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", m.Base, filepath.Join(m.Dir, diskFile))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/muster-project/muster/internal/computer"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -20,8 +21,14 @@ const apiServerPort = 6443
 func merge(ctx context.Context, before record, spec Spec) (record, error) {
 	after := record{
 		Name: spec.Name, Kubernetes: cmp.Or(spec.Kubernetes, before.Kubernetes, kubernetes.Newest().Version),
-		Bare: spec.Bare, DualStack: spec.DualStack, SourceCheck: spec.SourceCheck, Driver: "uml", APIPort: before.APIPort,
+		Bare: spec.Bare, DualStack: spec.DualStack, SourceCheck: spec.SourceCheck, Driver: before.Driver, APIPort: before.APIPort,
 	}
+	onlyDefault := !slices.ContainsFunc(spec.Machines, func(m Machine) bool { return cmp.Or(m.System, DefaultSystem) != DefaultSystem })
+	if before.SmallKernel && !onlyDefault {
+		return record{}, fmt.Errorf("its small kernel runs only the system %s: remove the lab first with \"muster lab down --name %s\"", DefaultSystem, spec.Name)
+	}
+	isNew := len(before.Machines) == 0
+	after.SmallKernel = before.SmallKernel || isNew && spec.SmallKernel && onlyDefault && after.Driver == computer.UML
 	cores, err := newCores(spec.Name)
 	if err != nil {
 		return record{}, err

@@ -76,16 +76,20 @@ func rootFiles() []file {
 type rootBuild struct {
 	system
 	mirrors mirrors                // of this computer
-	kernel  func() (string, error) // returns the cache directory of the lab's kernel
+	kernel  func() (string, error) // returns the directory of the kernel for User Mode Linux
 	say     func(string)
 }
 
 // kind is the name of the system's images in the cache.
 func (s system) kind() string {
-	if s.isDefault() {
-		return "root"
+	kind := "root"
+	if s.qemu {
+		kind = "qemu"
 	}
-	return "root." + s.name
+	if s.isDefault() {
+		return kind
+	}
+	return kind + "." + s.name
 }
 
 // rootImage returns the cache directory of a root image, and builds it if necessary.
@@ -105,7 +109,7 @@ func rootImage(ctx context.Context, c cache, b rootBuild) (string, error) {
 	return c.get(ctx, product{kind: b.kind(), key: keyOf(inputs...), need: rootNeed, make: build}, b.say)
 }
 
-// build leaves only the image in dir.
+// build leaves only the image in dir, and for QEMU the files that boot it.
 func (b rootBuild) build(ctx context.Context, dir, script string) error {
 	tree := filepath.Join(dir, rootTree)
 	if err := b.install(ctx, dir, script); err != nil {
@@ -113,6 +117,12 @@ func (b rootBuild) build(ctx context.Context, dir, script string) error {
 	}
 	if err := adapt(tree); err != nil {
 		return fmt.Errorf("set up the image: %w", err)
+	}
+	if b.qemu {
+		image := filepath.Join(dir, baseFile)
+		if err := errors.Join(os.Link(tree+"/boot/vmlinuz", image+kernelSuffix), os.Link(tree+"/boot/initrd", image+initrdSuffix)); err != nil {
+			return err
+		}
 	}
 	if err := b.writeImage(ctx, dir); err != nil {
 		return err
@@ -141,16 +151,15 @@ func (b rootBuild) install(ctx context.Context, dir, script string) error {
 }
 
 func (b rootBuild) writeImage(ctx context.Context, dir string) error {
-	if !b.xfs {
-		return runTold(ctx, b.say, dir, "write the image", "mkfs.ext4", "-q", "-F", "-L", "root", "-m", "0",
-			"-i", "65536", "-E", "lazy_itable_init=1", "-d", rootTree, baseFile, rootSize)
+	if b.xfs {
+		return b.writeXFS(ctx, dir)
 	}
-	kernel, err := b.kernel()
-	if err != nil {
-		return err
-	}
-	b.say("write the image")
-	return writeXFS(ctx, dir, filepath.Join(kernel, kernelFile))
+	return b.writeExt4(ctx, dir, baseFile)
+}
+
+func (b rootBuild) writeExt4(ctx context.Context, dir, name string) error {
+	return runTold(ctx, b.say, dir, "write the image", "mkfs.ext4", "-q", "-F", "-L", "root", "-m", "0",
+		"-i", "65536", "-E", "lazy_itable_init=1", "-d", rootTree, name, rootSize)
 }
 
 // debootstrap is the command line that fills a tree. Mirrors of archived

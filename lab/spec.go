@@ -49,6 +49,10 @@ type Spec struct {
 	// of the machine that sends them, as the networks of clouds do.
 	SourceCheck bool
 
+	// SmallKernel allows a kernel that has only what a cluster with the default settings
+	// needs, and compiles faster. It is ignored with other systems than the default.
+	SmallKernel bool
+
 	// Kubernetes is the version that the inventory asks for, without a leading
 	// v; empty: that of an existing lab, or the newest that muster builds.
 	Kubernetes string

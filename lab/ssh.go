@@ -139,7 +139,7 @@ func (l *Lab) dial(ctx context.Context, m machineRecord) (*ssh.Client, error) {
 		return nil, fmt.Errorf("read known hosts: %w", err)
 	}
 	limit := sshTry
-	if m.system().emulated {
+	if l.record.systemOf(m).qemu {
 		limit = emulatedSSHTry
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

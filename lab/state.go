@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/computer"
 	"github.com/muster-project/muster/internal/userdir"
 )
 
@@ -23,7 +24,8 @@ type record struct {
 	Bare        bool            `json:"bare,omitempty"`
 	DualStack   bool            `json:"dualStack,omitempty"`
 	SourceCheck bool            `json:"sourceCheck,omitempty"`
-	Driver      string          `json:"driver"`
+	SmallKernel bool            `json:"smallKernel,omitempty"`
+	Driver      computer.Driver `json:"driver"`
 	APIPort     int             `json:"apiPort,omitempty"`
 	Machines    []machineRecord `json:"machines"` // sorted by address
 }
@@ -43,6 +45,13 @@ type machineRecord struct {
 // system returns the machine's system, whose name load has checked.
 func (m machineRecord) system() system {
 	s, _ := systemNamed(m.System)
+	return s
+}
+
+// systemOf returns the system of a machine as the lab's driver runs it.
+func (r *record) systemOf(m machineRecord) system {
+	s := m.system()
+	s.qemu = s.qemu || r.Driver == computer.QEMU
 	return s
 }
 

@@ -5,7 +5,9 @@ package lab
 import (
 	"cmp"
 	"embed"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 )
@@ -24,8 +26,8 @@ const loginUser = "ops"
 //go:embed guest/systems
 var systemScripts embed.FS
 
-// system is a kind of server, imitated with Debian's packages. All but the default have a
-// script in guest/systems, which runs in the root when its packages are installed.
+// system is a kind of server, imitated with Debian's packages. Its
+// script in guest/systems, if it has one, runs in the root when its packages are installed.
 type system struct {
 	name     string
 	suite    string   // Debian's release; empty is that of this computer
@@ -37,7 +39,7 @@ type system struct {
 	password bool // sudo asks for SudoPassword
 	swap     bool
 	xfs      bool
-	emulated bool // QEMU runs it, with the kernel of its packages
+	qemu     bool // QEMU runs it, with the kernel of its packages
 }
 
 // networkManager is the program that configures a machine's interface.
@@ -66,7 +68,7 @@ func systems() []system {
 		},
 		{name: "hardened", suite: "bookworm", packages: []string{"sudo"}, without: []string{"curl"}},
 		{name: "next", suite: "testing", packages: []string{"rust-coreutils", "sudo", "sudo-rs"}, password: true},
-		{name: "emulated", suite: "trixie", packages: []string{debianKernelPackage, "sudo", "zstd"}, emulated: true},
+		{name: "emulated", suite: "trixie", packages: []string{"sudo"}, qemu: true},
 	}
 }
 
@@ -112,21 +114,32 @@ func (s system) image() string {
 }
 
 func (s system) allPackages() []string {
-	return slices.DeleteFunc(slices.Concat(rootPackages(), s.packages), func(p string) bool { return slices.Contains(s.without, p) })
+	all := slices.Concat(rootPackages(), s.packages)
+	if s.qemu {
+		all = append(all, debianKernelPackage, "zstd")
+	}
+	return slices.DeleteFunc(all, func(p string) bool { return slices.Contains(s.without, p) })
 }
 
-// script returns the shell commands that set the system up; none for the default.
+// script returns the shell commands that set the system up.
 func (s system) script() (string, error) {
-	if s.isDefault() {
+	var names []string
+	if !s.isDefault() {
+		names = []string{"user", s.name}
+	}
+	if s.qemu {
+		names = append(names, "qemu")
+	}
+	if len(names) == 0 {
 		return "", nil
 	}
 	script := "LAB_USER=" + loginUser + " LAB_PASSWORD="
 	if s.password {
 		script += SudoPassword
 	}
-	for _, name := range []string{"user", s.name} {
+	for _, name := range names {
 		data, err := systemScripts.ReadFile("guest/systems/" + name + ".sh")
-		if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
 		script += "\n" + string(data)

@@ -4,41 +4,23 @@ package lab
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/computer"
 )
 
 // uml runs machines as User Mode Linux: the kernel is an ordinary process and
 // each program in the machine is a traced child of it.
-type uml struct {
-	signaled
-	memory string // directory on a tmpfs that takes the machines' memory
-	room   uint64 // bytes that it can take
-}
+type uml struct{ signaled }
 
 // umlMemory is where Linux has its shared memory. UML maps the machine's
 // memory from a file; on a disk, every page written would go to that disk.
-const umlMemory = "/dev/shm"
-
-// newUML checks what UML needs of this computer.
-func newUML() (uml, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(umlMemory, &fs); err != nil {
-		return uml{}, fmt.Errorf("check %s, which takes the machines' memory: %w: mount a tmpfs there", umlMemory, err)
-	}
-	if fs.Type != unix.TMPFS_MAGIC {
-		return uml{}, fmt.Errorf("%s is no tmpfs, machines would run at the disk's speed: mount -t tmpfs tmpfs %s", umlMemory, umlMemory)
-	}
-	if fs.Flags&unix.ST_NOEXEC != 0 {
-		return uml{}, fmt.Errorf("%s is mounted noexec, machines run code from it: mount -o remount,exec %s", umlMemory, umlMemory)
-	}
-	return uml{memory: umlMemory, room: fs.Bavail * uint64(fs.Bsize)}, nil
-}
+const umlMemory = computer.SharedMemory
 
 // umlSockets is the directory of the management consoles, relative to the
 // machine's directory: a socket's whole path must fit into 108 bytes.
@@ -72,7 +54,7 @@ func umlArguments(m launch) ([]string, error) {
 	}, m.kernelArguments()...), nil
 }
 
-func (u uml) Start(ctx context.Context, m launch) (Process, error) {
+func (uml) Start(ctx context.Context, m launch) (Process, error) {
 	if err := ctx.Err(); err != nil {
 		return Process{}, context.Cause(ctx)
 	}
@@ -89,7 +71,7 @@ func (u uml) Start(ctx context.Context, m launch) (Process, error) {
 		return Process{}, err
 	}
 	cmd := exec.Command(m.Kernel, arguments...)
-	cmd.Env = []string{"TMPDIR=" + u.memory, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
+	cmd.Env = []string{"TMPDIR=" + umlMemory, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	return m.start(cmd)
 }
 

@@ -29,18 +29,8 @@ func Up(ctx context.Context, spec Spec, progress func(Event)) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := needRoot(); err != nil {
-		return nil, err
-	}
-	uml, err := newUML()
-	if err != nil {
-		return nil, err
-	}
 	t := newTeller(progress)
-	if warning := overcommitted(spec.Machines, uml.room); warning != "" {
-		t.say("memory", warning)
-	}
-	l := &Lab{dir: d, driver: uml}
+	l := &Lab{dir: d, driver: uml{}}
 	if err := l.make(ctx, spec, t); err != nil {
 		return nil, fmt.Errorf("lab %s: %w", spec.Name, err)
 	}
@@ -65,10 +55,13 @@ func (l *Lab) make(ctx context.Context, spec Spec, t *teller) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if before.Driver, err = checkComputer(before.Driver, spec.Machines, t); err != nil {
+		return err
+	}
 	if l.record, err = merge(ctx, before, spec); err != nil {
 		return err
 	}
-	if err := l.takeImages(ctx, spec.Machines, t); err != nil {
+	if err := l.takeImages(ctx, t); err != nil {
 		return err
 	}
 	if err := l.writeFiles(); err != nil {
@@ -93,19 +86,6 @@ func (l *Lab) make(ctx context.Context, spec Spec, t *teller) error {
 	return nil
 }
 
-// overcommitted warns when the machines could together want more memory than
-// there is room for. They seldom do: a node of an idle cluster uses 0.5 GiB.
-func overcommitted(machines []Machine, room uint64) string {
-	var sum uint64
-	for _, m := range machines {
-		sum += uint64(m.MemoryMiB)
-	}
-	if sum <= room>>20 {
-		return ""
-	}
-	return fmt.Sprintf("the machines may use %d MiB together, %s has %d: one dies if they do; --memory makes them smaller", sum, umlMemory, room>>20)
-}
-
 // writeFiles writes what the lab and each new machine has on disk. lab.json is
 // last: what it names exists.
 func (l *Lab) writeFiles() error {
@@ -114,7 +94,7 @@ func (l *Lab) writeFiles() error {
 		return err
 	}
 	modules, err := os.ReadFile(l.dir.path(modulesFile))
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // QEMU's machines have their modules in the image
 		return err
 	}
 	for i := range l.record.Machines {

@@ -49,6 +49,7 @@ type labUpOptions struct {
 	controlPlanes, workers, spares int
 	memory, kubernetes             string
 	bare, dualStack, sourceCheck   bool
+	smallKernel                    bool
 	systems                        []string
 	name                           *string
 }
@@ -71,6 +72,7 @@ func newLabUpCommand(name *string) *cobra.Command {
 	f.BoolVar(&o.dualStack, "dual-stack", false, "an inventory with IPv4 and IPv6 (machines have both anyway)")
 	f.StringSliceVar(&o.systems, "system", nil, "`systems` of the machines, one for all or one for each: "+strings.Join(lab.Systems(), ", "))
 	f.BoolVar(&o.sourceCheck, "source-check", false, "a network that drops foreign source addresses, as clouds do")
+	f.BoolVar(&o.smallKernel, "small-kernel", false, "without KVM, compile only the part of the kernel that a default cluster needs")
 	f.BoolVar(&o.bare, "bare", false, "machines alone, no inventory")
 	return cmd
 }
@@ -90,7 +92,7 @@ func (o *labUpOptions) run(ctx context.Context, s console.Streams, _ []string) e
 	if err != nil {
 		return err
 	}
-	spec := lab.Spec{Name: *o.name, Machines: machines, Bare: o.bare, DualStack: o.dualStack, SourceCheck: o.sourceCheck, Kubernetes: o.kubernetes}
+	spec := lab.Spec{Name: *o.name, Machines: machines, Bare: o.bare, DualStack: o.dualStack, SourceCheck: o.sourceCheck, SmallKernel: o.smallKernel, Kubernetes: o.kubernetes}
 	l, err := lab.Up(ctx, spec, func(e lab.Event) {
 		s.Notef("%s", e)
 	})

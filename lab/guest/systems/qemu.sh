@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Debian with its own kernel, in QEMU. qemu.go boots these files.
+# Runs last in each system that QEMU boots, with Debian's own kernel.
+set -eu
 mv /boot/vmlinuz-* /boot/vmlinuz
 mv /boot/initrd.img-* /boot/initrd
 # The seed and the interface get the names that they have in User Mode Linux.
