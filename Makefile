@@ -3,16 +3,20 @@ SHELL := bash
 GO ?= go
 # As the bundle is built, so that muster, its tests and the bundle share what is compiled.
 export CGO_ENABLED = 0
-export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace
+# mkfs.ext4 and others are not in the PATH of ordinary users, which su and sudo may keep.
+export PATH := $(PATH):/usr/sbin:/sbin
 BIN := bin
 CACHE ?= $(if $(XDG_CACHE_HOME),$(XDG_CACHE_HOME),$(HOME)/.cache)/muster
 LAB ?= demo
+KERNEL ?= small
 LABDIR = $(if $(XDG_STATE_HOME),$(XDG_STATE_HOME),$(HOME)/.local/state)/muster/lab/$(LAB)
-GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname
+GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname --format-hide-empty-pkg --
+# For commands that only compile: the compiler spends much of its time collecting garbage.
+COMPILE = GOGC=400 GOMEMLIMIT=2GiB $(GO)
 RELEASED := 9fac7d36
-TAGS := browser,clients,emulated,former,kernel,peers,qemu,soak,vm
+TAGS := grpcnotrace,apiserver,browser,clients,emulated,former,kernel,peers,qemu,soak,vm
 GOLANGCI := $(CACHE)/tools/golangci-lint-2.15.0
-APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 
 # Both lie in the lab's own folder and leave with it: your kubeconfig is not
 # touched.
@@ -43,9 +47,9 @@ up: tools $(BIN)/muster ## a cluster of three virtual machines on this computer
 # must not inherit the two jobs of this one.
 .PHONY: up-machines up-bundle
 up-machines:
-	MAKEFLAGS= $(BIN)/muster lab up --name $(LAB)
+	MAKEFLAGS= $(BIN)/muster lab up --name $(LAB) $(if $(filter small,$(KERNEL)),--small-kernel)
 up-bundle:
-	$(BIN)/muster bundle build
+	$(BIN)/muster bundle build --download
 
 .PHONY: down
 down: $(BIN)/muster ## remove the machines of make up
@@ -55,48 +59,46 @@ vagrant: export MUSTER_INVENTORY = $(CURDIR)/e2e/vagrant/muster.yaml
 vagrant: export KUBECONFIG = $(CURDIR)/e2e/vagrant/kubeconfig
 
 .PHONY: vagrant
+vagrant: NEEDS = bundle
 vagrant: tools $(BIN)/muster ## a cluster on machines of Vagrant; BOX, CONTROL_PLANES and WORKERS choose them
 	e2e/vagrant/machines.sh $(BIN)/muster "$$MUSTER_INVENTORY"
-	$(BIN)/muster bundle build
+	$(BIN)/muster bundle build --download
 	$(BIN)/muster bundle extract kubectl --to $(BIN)
 	$(BIN)/muster init
 	$(BIN)/muster sample
 	@printf '%s\n' '' 'The cluster is yours. Try:' "  export KUBECONFIG=$$KUBECONFIG MUSTER_INVENTORY=$$MUSTER_INVENTORY" \
 	  '  $(BIN)/kubectl get pods -A -o wide'
 
-unit race: PACKAGES_FOR = unit
-test: PACKAGES_FOR = unit $(if $(MUSTER_E2E_ALL),scenarios vagrant)
+# The tools of the benchmarks import all of client-go, which only make e2e has compiled.
+UNIT = $$($(GO) list ./... | grep -v /e2e/bench)
 
-.PHONY: test
-test: tools unit e2e ## unit tests, real kernel, the life of a cluster on virtual machines; CONTRIBUTING.md lists the rest
+.PHONY: test unit
+unit: test
+test: has-go ## the tests that need only Go
+	@echo 'Left to make e2e: virtual machines, the real API server, oracles, e2e/bench.'
+	@$(COMPILE) list -deps -test -export $(UNIT) >/dev/null
+	@$(GOTEST) -vet=off $(UNIT)
 
-.PHONY: unit
-unit: tools oracle apidiff ## tests that need no machine
-	$(GO) vet -tags $(TAGS) ./...
-	$(GO) vet -tags vm ./e2e/scenarios
-	GOOS=darwin $(GO) build -o /dev/null ./cmd/muster
-	$(GOTEST) --packages ./...
+.PHONY: vet
+vet: ## go vet with all build tags, and the build for macOS
+	$(COMPILE) vet -tags $(TAGS) ./...
+	$(COMPILE) vet -tags grpcnotrace,vm ./e2e/scenarios
+	GOOS=darwin $(COMPILE) build -o /dev/null ./cmd/muster
 
 .PHONY: apidiff
-apidiff: $(CACHE)/api-$(RELEASED) ## the importable packages outside e2e have all that those of the first release have
-	changes=$$($(APIDIFF) -m -incompatible $< $$($(GO) list -m)) && \
-	  ! grep -vEf .ci/apidiff-accepted <<<"$$changes"
-
-$(CACHE)/api-$(RELEASED):
-	rm -rf $@.source && mkdir -p $@.source && git archive $(RELEASED) | tar -x -C $@.source
-	cd $@.source && $(APIDIFF) -m -w api $$($(GO) list -m) && mv api $@
-	rm -rf $@.source
+apidiff: ## the importable packages have all that those of the releases have; part of make test
+	$(GO) test -vet=off -run ReleasedGoAPI ./internal/rules
 
 # Modules of their own: they import k8s.io/kubernetes. -mod=mod lets them follow
 # the versions of the main module.
 .PHONY: oracle
 oracle: ## the proxier against kube-proxy's tests, configuration against the API server's and containerd's code
-	cd proxier/oracle && $(GO) test -mod=mod ./...
-	cd templates/oracle && $(GO) test -mod=mod ./...
-	cd bundle/modules/containerd && $(GO) test .
-	cd bundle/modules/distribution && $(GO) test .
-	cd bundle/modules/cert-manager && $(GO) test .
-	for m in bundle/modules/kubernetes-*; do (cd $$m && $(GO) test github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
+	cd proxier/oracle && $(COMPILE) test -vet=off -mod=mod ./...
+	cd templates/oracle && $(COMPILE) test -vet=off -mod=mod ./...
+	cd bundle/modules/containerd && $(COMPILE) test -vet=off .
+	cd bundle/modules/distribution && $(COMPILE) test -vet=off .
+	cd bundle/modules/cert-manager && $(COMPILE) test -vet=off .
+	for m in bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
 
 # Prometheus takes minutes to compile.
 .PHONY: monitoring
@@ -104,57 +106,69 @@ monitoring: ## the programs of the add-on monitoring: each alert rule, and what 
 	for m in alertmanager node-exporter prometheus; do (cd bundle/modules/$$m && $(GO) test ./...) || exit; done
 
 .PHONY: browser
-browser: PACKAGES_FOR = browser
+browser: NEEDS = browser
 browser: tools ## the pages of muster ui in Chromium; MUSTER_TEST_SCREENSHOTS=DIRECTORY keeps pictures of them
-	$(GO) test -tags browser -count 1 -run ^TestBrowser ./ui
+	$(GO) test -tags grpcnotrace,browser -count 1 -run ^TestBrowser ./ui
 
 # helm and k9s take minutes to compile.
 .PHONY: clients
 clients: tools ## build crictl, helm and k9s, and use each with a cluster on a virtual machine
-	$(GO) test -tags vm,clients -count 1 -timeout 2h -v -run TestClients ./e2e/scenarios
+	$(GO) test -tags grpcnotrace,vm,clients -count 1 -timeout 2h -v -run TestClients ./e2e/scenarios
 
-# make test builds the newest version of Kubernetes only.
+# make e2e builds the newest version of Kubernetes only.
 .PHONY: releases
+releases: NEEDS = bundle
 releases: tools $(BIN)/muster ## build every supported version of Kubernetes; its programs read what muster writes for them
 	set -e; for module in bundle/modules/kubernetes-*; do \
 	  version=$$(sed -n 's/^\tk8s\.io\/kubernetes v\([0-9.]*\).*/\1/p' $$module/go.mod); \
 	  $(BIN)/muster bundle build --kubernetes $$version; \
-	  (cd $$module && $(GO) test -vet=off -tags grpcnotrace github.com/muster-project/muster/bundle/modules/kubernetes/...); \
+	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/...); \
 	done
 
 .PHONY: race
+race: NEEDS = bundle unit
 race: export CGO_ENABLED = 1
 # Each program would sleep for a second at its end, and the tests of the shim start thousands.
 race: export GORACE = atexit_sleep_ms=0
-race: tools ## the same with the race detector
+race: tools ## unit tests with the race detector
 	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/... ./ui/...
 
 .PHONY: e2e
-e2e: PACKAGES_FOR = $(if $(MUSTER_E2E_ALL),scenarios vagrant)
-e2e: tools $(BIN)/muster ## the life of a cluster on virtual machines; MUSTER_E2E_ALL=1 runs all scenarios
+e2e: NEEDS = lab bundle $(if $(MUSTER_E2E_ALL),emulator scenarios vagrant)
+e2e: tools apiserver oracle ## the real API server, the oracles, and the life of a cluster on virtual machines
+	$(GOTEST) -vet=off ./e2e/bench/...
+	$(GO) run ./e2e/verify -page $(BIN)/verify/e2e.md $(if $(MUSTER_E2E_ALL),-release,-run '^Test(Life|ProxierOnRealKernel)$$')
+
+.PHONY: apiserver
+apiserver: $(BIN)/muster ## steps against the bundle's API server, as plain processes; needs no root
 	$(BIN)/muster bundle build
-	$(GO) run ./e2e/verify $(if $(MUSTER_E2E_ALL),,-run '^Test(Life|ProxierOnRealKernel)$$')
+	$(GOTEST) -vet=off -tags grpcnotrace,apiserver -count 1 ./e2e/apiserver
 
 .PHONY: certify
+certify: NEEDS = bundle
 certify: tools ## the life of a cluster on the bare machines of INVENTORY=FILE: reboots, installs and resets them
 	@test -f "$$INVENTORY" || { echo "no inventory file$${INVENTORY:+ $$INVENTORY}: run make certify INVENTORY=FILE" >&2; exit 2; }
-	$(GO) test -tags vm -count 1 -timeout 0 -v -run '^TestLife$$' ./e2e/scenarios -inventory "$$(realpath --no-symlinks "$$INVENTORY")"
+	$(GO) test -tags grpcnotrace,vm -count 1 -timeout 0 -v -run '^TestLife$$' ./e2e/scenarios -inventory "$$(realpath --no-symlinks "$$INVENTORY")"
+
+# Fills the cache, so that no scenario compiles beside the machines of another.
+PRECOMPILE = $(BIN)/muster bundle build --addons all --group client,peer --out $(BIN)/verify/bundle
 
 .PHONY: verify
-verify: PACKAGES_FOR = scenarios vagrant
-verify: tools $(BIN)/muster ## all scenarios, or those that match RUN: many hours; continues after an interruption
+verify: NEEDS = lab bundle scenarios $(if $(RELEASE)$(findstring Vagrant,$(RUN)),vagrant) $(if $(RELEASE)$(RUN),emulator)
+verify: tools $(BIN)/muster ## the scenarios whose inputs have changed; RUN=PATTERN, SINCE=COMMIT, RELEASE=1
 	$(BIN)/muster bundle build
-	$(GO) run ./e2e/verify -continue -run '$(RUN)'
+	$(if $(RUN)$(SINCE),,$(PRECOMPILE))
+	$(GO) run ./e2e/verify -continue -run '$(RUN)' -since '$(SINCE)' $(if $(RELEASE),-release)
 
 # 40 Services that come, go and change take every kind of operation several
-# times; with the 300 of `make test` it would be hours.
+# times; with the 300 of `make e2e` it would be hours.
 .PHONY: soak
 soak: tools $(BIN)/muster ## kill the proxier after every operation, a thousand workers of the shim, and containerd under 100 pods: two hours
 	MUSTER_TEST_KILLS=1000 MUSTER_TEST_EXECS=20000 $(GO) test -count 1 -timeout 2h -v -run 'Killed|Leave' ./shim/suite
 	$(BIN)/muster bundle build
-	$(GO) test -tags vm,soak -count 1 -timeout 1h -v -run HundredPods ./e2e/scenarios
+	$(GO) test -tags grpcnotrace,vm,soak -count 1 -timeout 1h -v -run HundredPods ./e2e/scenarios
 	MUSTER_TEST_RUN=KilledAfterAnyOperation MUSTER_TEST_SERVICES=40 MUSTER_TEST_POSITIONS=all \
-	  $(GO) test -tags vm -count 1 -timeout 10h -v -run OnRealKernel ./e2e/kernel
+	  $(GO) test -tags grpcnotrace,vm -count 1 -timeout 10h -v -run OnRealKernel ./e2e/kernel
 
 # Each process has one seed at a time, which takes two seconds of a core.
 SEEDS ?= 2000
@@ -164,16 +178,16 @@ faults: ## install, change and reset a fake fleet with the faults of SEEDS seeds
 	seq 1 100 $(SEEDS) | xargs -P $$(nproc) -I FIRST $(BIN)/faults.test -test.timeout 1h -seed FIRST -seeds 100
 
 .PHONY: kernels
-kernels: PACKAGES_FOR = emulator
+kernels: NEEDS = lab emulator
 kernels: tools ## the proxier's kernel tests on Debian's own kernel, emulated: minutes
-	$(GO) test -tags vm,emulated -count 1 -timeout 2h -v -run OnDebiansKernel ./e2e/kernel
+	$(GO) test -tags grpcnotrace,vm,emulated -count 1 -timeout 2h -v -run OnDebiansKernel ./e2e/kernel
 
 .PHONY: takeover
 takeover: tools ## take over from a real kube-proxy: compiles it
-	$(GO) test -tags vm,peers -count 1 -timeout 1h -v -run Takeover ./e2e/kernel
+	$(GO) test -tags grpcnotrace,vm,peers -count 1 -timeout 1h -v -run Takeover ./e2e/kernel
 
 .PHONY: bench
-bench: PACKAGES_FOR = ansible
+bench: NEEDS = lab bundle ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
@@ -186,7 +200,7 @@ conformance: tools ## upstream's [Conformance] and network specs: docs/conforman
 	$(GO) run ./e2e/conformance -out docs/conformance.md
 
 .PHONY: shim-conformance
-shim-conformance: PACKAGES_FOR = containers
+shim-conformance: NEEDS = lab bundle containers
 shim-conformance: tools $(BIN)/muster ## containerd's own tests of shims: docs/shim-conformance.md
 	$(BIN)/muster bundle build
 	$(BIN)/muster bundle extract containerd containerd-shim-runc-v2 runc --to $(BIN)
@@ -202,21 +216,21 @@ s3: ## copies of backups on a real S3 server
 
 # The former program is that of a commit with the minor version of etcd before.
 .PHONY: etcd-versions
-etcd-versions: ## members of etcd change to the next minor version and back
+etcd-versions: commit-11907cf ## members of etcd change to the next minor version and back
 	rm -rf $(BIN)/.former && mkdir -p $(BIN)/.former && git archive 11907cf | tar -x -C $(BIN)/.former
 	cd $(BIN)/.former && $(GO) build -o ../muster-etcd-former ./cmd/muster-etcd
 	rm -rf $(BIN)/.former
 	$(GO) build -o $(BIN)/muster-etcd ./cmd/muster-etcd
 	MUSTER_TEST_FORMER_ETCD=$(abspath $(BIN))/muster-etcd-former MUSTER_TEST_CURRENT_ETCD=$(abspath $(BIN))/muster-etcd \
-		$(GO) test -tags former -count 1 -timeout 30m -run Former ./etcd/member
+		$(GO) test -tags grpcnotrace,former -count 1 -timeout 30m -run Former ./etcd/member
 
 .PHONY: arm64
-arm64: PACKAGES_FOR = arm64
+arm64: NEEDS = bundle arm64
 arm64: tools ## programs for hosts with arm64, started in an emulator
-	$(GO) test -tags qemu -count 1 -timeout 30m -v -run ProgramsForARM64 ./bundle/build
+	$(GO) test -tags grpcnotrace,qemu -count 1 -timeout 30m -v -run ForARM64 ./bundle/build
 
 .PHONY: release
-release reproducible: PACKAGES_FOR = arm64
+release reproducible: NEEDS = bundle arm64 release
 release: tools ## what users download, in dist/; VERSION=0.1.0 sets the version
 	release/build.sh dist
 
@@ -233,25 +247,29 @@ outdated: ## newer releases and known vulnerabilities of what is pinned; go doc 
 	@$(GO) run ./internal/outdated
 
 .PHONY: lint
-lint: $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than the first release
+lint: commit-$(RELEASED) $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than the first release
 	$(GOLANGCI) run --new-from-rev $(RELEASED) --build-tags $(TAGS) ./...
 
 $(GOLANGCI):
 	mkdir -p $(@D)
-	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+	GOBIN=$(@D) $(COMPILE) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	mv $(@D)/golangci-lint $@
 
 .PHONY: $(BIN)/muster
-$(BIN)/muster:
-	$(GO) build -o $@ ./cmd/muster
+$(BIN)/muster: has-go
+	$(COMPILE) build -o $@ ./cmd/muster
 
-# Debian packages that building the bundle and the lab needs: their names are
-# kept beside the code that needs them. PACKAGES_FOR names a group that only one
-# target needs.
+# Checks this computer, and installs packages. internal/prerequisites has the groups.
+NEEDS = lab bundle
 .PHONY: tools
-tools:
-	@missing=; for p in $$($(GO) run ./internal/prerequisites $(PACKAGES_FOR)) git openssh-client; do \
-	  dpkg-query --show --showformat='$${db:Status-Status}' $$p 2>/dev/null | grep -qx installed || missing="$$missing $$p"; \
-	done; \
-	if [ -n "$$missing" ]; then echo "installing$$missing"; apt-get update -qq && \
-	  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null; fi
+tools: has-go
+	@$(COMPILE) build -o $(BIN)/prerequisites ./internal/prerequisites
+	@$(BIN)/prerequisites $(NEEDS)
+
+.PHONY: has-go
+has-go:
+	@command -v $(GO) >/dev/null || { printf '%s\n' 'Go is not in PATH: install Go 1.26 or newer (https://go.dev/dl).' \
+	  'With sudo, keep your PATH: sudo env PATH="$$PATH" make $(MAKECMDGOALS)' >&2; exit 2; }
+
+commit-%:
+	@git cat-file -e $* 2>/dev/null || { echo 'This target needs commit $*: run it in a clone with the whole history.' >&2; exit 2; }

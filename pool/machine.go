@@ -8,7 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/muster-project/muster/bundle"
 	api "github.com/muster-project/muster/host"
@@ -126,6 +129,32 @@ func nodeFor(ctx context.Context, link *ssh.Conn, programs map[string]bundle.Fil
 		return bundle.File{}, &ArchitectureError{machine}
 	}
 	return file, nil // without a name if the bundle has none at all, which upload reports
+}
+
+// Architectures returns those of the hosts that it reaches, as Go names them, and the errors of the others.
+// It needs no bundle.
+func (p *Pool) Architectures(ctx context.Context) ([]string, error) {
+	var names []string
+	for _, h := range p.Inventory.Hosts {
+		names = append(names, h.Name)
+	}
+	var mu sync.Mutex
+	found := map[string]bool{}
+	err := each(names, func(name string) error {
+		out, err := p.Run(ctx, name, "uname", "-m")
+		if err != nil {
+			return err
+		}
+		machine := strings.TrimSpace(string(out))
+		if architectures[machine] == "" {
+			return &ArchitectureError{machine}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		found[architectures[machine]] = true
+		return nil
+	})
+	return slices.Sorted(maps.Keys(found)), err
 }
 
 // nodePrograms returns the bundle's muster-node for each architecture that it has one for.

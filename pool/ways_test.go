@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,16 @@ func TestOtherArchitecture(t *testing.T) {
 		if line != "uname -m" && !strings.Contains(line, " muster-sum ") {
 			t.Errorf("w-1 was asked for %q", line)
 		}
+	}
+}
+
+func TestArchitectures(t *testing.T) {
+	f := newFleet(t)
+	f.Bundle = nil
+	f.machines["cp-1"].processor, f.machines["w-1"].processor, f.machines["w-2"].processor = "aarch64", "aarch64", "riscv64"
+	got, err := f.Architectures(t.Context())
+	if !slices.Equal(got, []string{"arm64"}) || err == nil || !strings.Contains(err.Error(), "w-2") {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 

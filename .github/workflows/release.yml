@@ -11,6 +11,13 @@ jobs:
     container: golang:1.26-bookworm
     timeout-minutes: 360
     steps:
+    - name: Check the disk
+      run: |
+        free=$(df --block-size=GB --output=avail "$HOME" | tr -dc 0-9)
+        if [ "$free" -lt 100 ]; then
+          echo "::error::A release needs 100 GB of disk, and this runner has $free free. Name a larger one in the variable RELEASE_RUNNER."
+          exit 1
+        fi
     - uses: actions/checkout@v4
       with: {persist-credentials: false}
     - name: Compare the tag with the source

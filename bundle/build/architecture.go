@@ -50,12 +50,24 @@ func forArchitectures(recipes []recipe) []recipe {
 
 // on returns the release files for an architecture. A recipe names those of this computer.
 func (r release) on(arch string) *release {
-	r.files = slices.Clone(r.files)
-	for i, f := range r.files {
-		r.files[i].path = strings.ReplaceAll(f.path, runtime.GOARCH, arch)
-		r.files[i].checksum = strings.ReplaceAll(f.checksum, runtime.GOARCH, arch)
-	}
+	r.files, r.legacy = filesOn(r.files, arch), filesOn(r.legacy, arch)
 	return &r
+}
+
+func filesOn(files []releaseFile, arch string) []releaseFile {
+	replace := strings.NewReplacer(runtime.GOARCH, arch).Replace
+	var all []releaseFile
+	for _, f := range files {
+		one := releaseFile{path: replace(f.path), checksum: replace(f.checksum), program: f.program}
+		if f.members != nil {
+			one.members = map[string]string{}
+		}
+		for member, program := range f.members {
+			one.members[replace(member)] = program
+		}
+		all = append(all, one)
+	}
+	return all
 }
 
 // chosen reports whether name, as a user writes it, is a recipe for one of the

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/internal/download"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -30,9 +29,6 @@ func Build(ctx context.Context, o Options) (*bundle.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Source, err = o.source(ctx); err != nil {
-		return nil, err
-	}
 	return buildAll(ctx, o, forArchitectures(catalogue(o.Kubernetes)))
 }
 
@@ -42,21 +38,25 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 	if err != nil {
 		return nil, err
 	}
-	if o.From != "" {
-		origin, err := download.Parse(o.From)
-		if err != nil {
-			return nil, err
-		}
-		origin.Client = o.Client
-		if recipes, err = useReleases(recipes, origin, o.Checksums); err != nil {
-			return nil, err
-		}
-	}
 	w, err := newWorkshop(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	b := builder{options: o, workshop: w, cache: cache{o.Cache}}
+	if recipes, err = b.chooseMakers(ctx, recipes); err != nil {
+		return nil, err
+	}
+	// Before the source is downloaded, the tools are checked for what was never built.
+	if err := w.missing(ctx, slices.DeleteFunc(slices.Clone(recipes), b.cache.hasAny)); err != nil {
+		return nil, err
+	}
+	if o.Source, err = o.source(ctx); err != nil {
+		return nil, err
+	}
+	// The source can select another version of Go.
+	if b.workshop, err = newWorkshop(ctx, o); err != nil {
+		return nil, err
+	}
 	return b.write(ctx, recipes, func() ([]bundle.Artifact, error) { return b.keep(all, recipes) })
 }
 
@@ -81,6 +81,7 @@ func (b builder) write(ctx context.Context, recipes []recipe, keep func() ([]bun
 	if err != nil {
 		return nil, err
 	}
+	b.options.Progress = withEstimates(jobs, o.Progress)
 	for _, j := range jobs {
 		a, err := b.deliver(ctx, j)
 		if err != nil {
@@ -112,6 +113,7 @@ type builder struct {
 type job struct {
 	recipe recipe
 	key    string
+	cached bool
 }
 
 // keep returns the artifacts of an existing bundle that stay in it: those that
@@ -157,8 +159,9 @@ func (b builder) prepare(ctx context.Context, recipes []recipe) ([]job, error) {
 		if err != nil {
 			return nil, err
 		}
-		jobs = append(jobs, job{r, key})
-		if _, ok := b.cache.load(r.name, key); !ok {
+		_, cached := b.cache.load(r.name, key)
+		jobs = append(jobs, job{r, key, cached})
+		if !cached {
 			toMake = append(toMake, r)
 		}
 	}
@@ -203,13 +206,12 @@ func (b builder) copyOut(ctx context.Context, j job, a bundle.Artifact) error {
 }
 
 // stillEvery is the interval at which a long build reports that it continues.
-const stillEvery = 15 * time.Second
+const stillEvery = 2 * time.Minute
 
 // obtain returns an artifact and ensures that it is in the cache.
 func (b builder) obtain(ctx context.Context, j job) (bundle.Artifact, error) {
 	r := j.recipe
-	event := Event{Artifact: r.name, Version: r.version}
-	event.Download = slices.ContainsFunc(r.makers, func(m maker) bool { _, is := m.(fetch); return is })
+	event := Event{Artifact: r.name, Version: r.version, Download: r.downloaded}
 	begin := time.Now()
 	tell := func(s Stage, a bundle.Artifact) {
 		event.Stage, event.Elapsed, event.Size, event.BlobSize = s, time.Since(begin), a.Size(), a.BlobSize()

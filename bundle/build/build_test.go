@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/computer"
 )
 
 func TestBuild(t *testing.T) {
@@ -142,11 +143,11 @@ func TestBuildFailsWhole(t *testing.T) {
 		"not in the tree":  {own("muster-none", "./cmd/muster-none"), "muster-none: list its inputs"},
 		"missing tool": {
 			recipe{name: "x", version: "1", makers: []maker{testMaker{need: []tool{{command: "no-such-tool", debian: "no-such-package"}}}}, group: bundle.Core},
-			"x needs no-such-tool, which is not installed: apt-get install no-such-package",
+			"x needs no-such-tool, which is not installed: " + computer.InstallAdvice("no-such-package"),
 		},
 		"missing library": {
 			recipe{name: "x", version: "1", makers: []maker{testMaker{need: []tool{{pkgConfig: "nosuchlib", debian: "libno-dev"}}}}, group: bundle.Core},
-			"x needs nosuchlib, which is not installed: apt-get install libno-dev",
+			"x needs nosuchlib, which is not installed: " + computer.InstallAdvice("libno-dev"),
 		},
 		"no space": {
 			recipe{name: "x", version: "1", makers: []maker{testMaker{}}, group: bundle.Core, diskMiB: 1 << 40},

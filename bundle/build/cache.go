@@ -54,6 +54,12 @@ func (c cache) load(name, key string) (bundle.Artifact, bool) {
 	return a, true
 }
 
+// hasAny reports whether the artifact of a recipe was ever built, from whatever inputs.
+func (c cache) hasAny(r recipe) bool {
+	_, err := os.Stat(c.entry(r.name, ""))
+	return err == nil
+}
+
 // store moves a complete directory of blobs into the cache.
 func (c cache) store(dir, key string, a bundle.Artifact) error {
 	raw, err := bundle.EncodeManifest(a)

@@ -56,7 +56,7 @@ func catalogue(kubernetes string) []recipe {
 		{
 			name: "containerd-shim-runc-v2", version: containerdVersion, group: bundle.Core, license: "Apache-2.0",
 			module:  "github.com/containerd/containerd/v2@v" + containerdVersion,
-			release: containerdRelease("bin/containerd-shim-runc-v2"),
+			release: containerdRelease(containerdVersion, "containerd-shim-runc-v2"),
 			// Without gRPC a shim takes 10.7 MB of memory instead of 15.8, and
 			// there is one per pod. It talks ttrpc.
 			makers:  []maker{containerdBuild("no_grpc", "containerd-shim-runc-v2")},
@@ -65,7 +65,7 @@ func catalogue(kubernetes string) []recipe {
 		{
 			name: "ctr", version: containerdVersion, group: bundle.Core, license: "Apache-2.0",
 			module:  "github.com/containerd/containerd/v2@v" + containerdVersion,
-			release: containerdRelease("bin/ctr"),
+			release: containerdRelease(containerdVersion, "ctr"),
 			makers:  []maker{containerdBuild("urfave_cli_no_docs", "ctr")},
 			diskMiB: 200,
 		},
@@ -88,7 +88,7 @@ func containerd() recipe {
 	return recipe{
 		name: "containerd", version: containerdVersion, group: bundle.Core, license: "Apache-2.0",
 		module:  "github.com/containerd/containerd/v2@v" + containerdVersion,
-		release: containerdRelease("bin/containerd"),
+		release: containerdRelease(containerdVersion, "containerd"),
 		makers:  []maker{containerdBuild("urfave_cli_no_docs", "containerd")},
 		diskMiB: 1500,
 	}
@@ -107,7 +107,7 @@ func runc() recipe {
 	return recipe{
 		name: "runc", version: runcVersion, group: bundle.Core, license: "Apache-2.0 AND " + staticLicenses,
 		module:  "github.com/opencontainers/runc@v" + runcVersion,
-		release: runcRelease("runc/v" + runcVersion + "/"),
+		release: runcRelease(runcVersion),
 		makers: []maker{goBuild{
 			dir:      "bundle/modules/runc",
 			programs: []program{{"runc", "github.com/opencontainers/runc"}},
@@ -179,9 +179,8 @@ func coredns() recipe {
 	}
 }
 
-// corednsBuild has the tag that CoreDNS' own Makefile sets.
 func corednsBuild() goBuild {
-	return goBuild{dir: "bundle/modules/coredns", programs: []program{{"coredns", "."}}, tags: []string{"grpcnotrace"}}
+	return goBuild{dir: "bundle/modules/coredns", programs: []program{{"coredns", "."}}}
 }
 
 // corednsImage runs as an unprivileged user: containerd lets every process of a
@@ -200,14 +199,12 @@ func programImage(ref, program string) *image {
 func pause() recipe {
 	return recipe{
 		name: "pause", version: pauseVersion, group: bundle.Core, license: "Apache-2.0",
-		module:  "github.com/muster-project/muster/bundle/modules/pause",
+		module:  "github.com/muster-project/muster/" + pausePackage,
 		makers:  []maker{pauseBuild()},
 		image:   pauseImage(registry + "pause:" + pauseVersion),
 		diskMiB: 1,
 	}
 }
-
-func pauseBuild() cBuild { return cBuild{source: "bundle/modules/pause/pause.c", name: "pause"} }
 
 func pauseImage(ref string) *image {
 	return &image{
@@ -247,7 +244,7 @@ func own(name, pkg string) recipe {
 		name: name, version: version.Version, group: bundle.Core, license: "Apache-2.0", own: true,
 		module: module + "@v" + version.Version,
 		makers: []maker{goBuild{
-			dir: ".", programs: []program{{name, pkg}}, noDWARF: true,
+			dir: ".", programs: []program{{name, pkg}},
 			set: []string{module + "/version.Version=" + version.Version},
 		}},
 		diskMiB: 800,

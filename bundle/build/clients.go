@@ -22,6 +22,7 @@ func client(p program, module, version string, diskMiB int64, set ...string) rec
 	return recipe{
 		name: p.name, version: version, group: bundle.Client, license: "Apache-2.0",
 		module:  module + "@v" + version,
+		release: clientRelease(p.name, version),
 		makers:  []maker{goBuild{dir: "bundle/modules/" + p.name, programs: []program{p}, set: set}},
 		diskMiB: diskMiB,
 	}

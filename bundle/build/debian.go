@@ -16,7 +16,7 @@ import (
 // this computer's own package sources, and checks it.
 type debian struct {
 	pkg  string
-	path string // in the package, without a leading slash
+	path string // in the package, without a leading slash or usr/
 	name string // of the file that is made
 }
 
@@ -88,7 +88,11 @@ func (d debian) make(ctx context.Context, w *workshop, dir string) error {
 	if err := d.unpack(ctx, w, root); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(root, d.path), filepath.Join(dir, d.name)); err != nil {
+	file := filepath.Join(root, "usr", d.path) // since Debian 13 and Ubuntu 24.04
+	if info, err := os.Lstat(file); err != nil || !info.Mode().IsRegular() {
+		file = filepath.Join(root, d.path)
+	}
+	if err := os.Rename(file, filepath.Join(dir, d.name)); err != nil {
 		return fmt.Errorf("take %s out of the Debian package %s: %w", d.path, d.pkg, err)
 	}
 	return nil

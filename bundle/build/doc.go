@@ -4,7 +4,7 @@
 //
 // The content of a bundle is a list of recipes (catalogue.go). A recipe has
 // makers, which produce files: from a Go module under bundle/modules, from
-// muster's own tree, from C, from Debian packages, or from the release files of a
+// muster's own tree, from Debian packages, or from the release files of a
 // project (Options.From). An image recipe then packs its files into one tar.
 //
 // Every maker can list what its result depends on. The hash of that is the
@@ -18,7 +18,8 @@
 //
 //  1. In bundle/modules/NAME run `go get MODULE@VERSION && go mod tidy`, and change the version in catalogue.go.
 //  2. Read its release notes for removed flags and new formats, and check the list below.
-//  3. `go test ./internal/outdated ./bundle/build` names the documents with the former version.
+//  3. `go test ./internal/outdated ./bundle/build` names the documents with the former version, and the modules
+//     that have to follow so that their dependencies are compiled once.
 //  4. Run `muster bundle build --only NAME` and `make e2e`; for crictl, helm and k9s, `make clients`.
 //
 // Kubernetes has a module for each minor release, with its staging modules, and its versions in package kubernetes;

@@ -27,37 +27,43 @@ import (
 // has the checksum that its project publishes.
 type fetch struct {
 	origin    download.Origin
-	release   release
+	files     []releaseFile
 	checksums []byte // of all files, by their paths; nil: each has a file of its own beside it
+	// immutable is set if the paths identify the files, as published addresses do. The cache then works offline.
+	immutable bool
 }
 
 // releasedPrefix begins the origin of an artifact that was downloaded.
 const releasedPrefix = "release of "
 
-// useReleases switches all recipes whose projects publish release files to those;
-// the others are still built. checksums is a file with the SHA256 of each release
+// newFetch returns a fetch without files. checksums is a file with the SHA256 of each release
 // file, in case their server is not trusted.
-func useReleases(recipes []recipe, o download.Origin, checksums string) ([]recipe, error) {
-	var sums []byte
-	if checksums != "" {
-		text, err := textfile.ReadFile(checksums)
-		if err != nil {
-			return nil, fmt.Errorf("checksums of the release files: %w", err)
-		}
-		sums = []byte(text)
-	} else if o.Insecure() {
-		return nil, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
+func newFetch(o download.Origin, checksums string) (fetch, error) {
+	if checksums == "" && o.Insecure() {
+		return fetch{}, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
 	}
-	recipes = slices.Clone(recipes)
-	for i, r := range recipes {
-		if r.release == nil {
-			continue
-		}
-		recipes[i].makers = []maker{fetch{origin: o, release: *r.release, checksums: sums}}
-		recipes[i].module = releasedPrefix + r.module
-		recipes[i].license = cmp.Or(r.release.license, r.license)
+	if checksums == "" {
+		return fetch{origin: o}, nil
 	}
-	return recipes, nil
+	text, err := textfile.ReadFile(checksums)
+	if err != nil {
+		return fetch{}, fmt.Errorf("checksums of the release files: %w", err)
+	}
+	return fetch{origin: o, checksums: []byte(text)}, nil
+}
+
+func (f fetch) of(files []releaseFile) fetch {
+	f.files = files
+	return f
+}
+
+// replace returns the recipe with f in place of its makers.
+func (f fetch) replace(r recipe) recipe {
+	r.makers, r.downloaded = []maker{f}, true
+	r.module = releasedPrefix + r.module
+	r.license = cmp.Or(r.release.license, r.license)
+	r.diskMiB = min(r.diskMiB, 250*int64(len(f.files)))
+	return r
 }
 
 func (f fetch) tools() []tool              { return nil }
@@ -86,8 +92,11 @@ func (f fetch) checksum(ctx context.Context, file releaseFile) (string, error) {
 
 // inputs returns the checksums, which identify the files.
 func (f fetch) inputs(ctx context.Context, _ *workshop) (string, error) {
+	if f.immutable {
+		return fmt.Sprintf("%q", f.files), nil
+	}
 	var all []string
-	for _, file := range f.release.files {
+	for _, file := range f.files {
 		sum, err := f.checksum(ctx, file)
 		if err != nil {
 			return "", err
@@ -98,7 +107,7 @@ func (f fetch) inputs(ctx context.Context, _ *workshop) (string, error) {
 }
 
 func (f fetch) make(ctx context.Context, w *workshop, dir string) error {
-	for _, file := range f.release.files {
+	for _, file := range f.files {
 		if err := f.makeFile(ctx, w, dir, file); err != nil {
 			return err
 		}

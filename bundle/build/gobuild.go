@@ -29,9 +29,7 @@ type goBuild struct {
 	imports  otherImports // of the other module that has the first program
 	tags     []string
 	set      []string // "import/path.variable=value", for the linker
-	// noDWARF saves a sixth of the compiler's time. It changes the program's checksum, for which
-	// clusters would replace the pods of an image.
-	noDWARF bool
+	symbols  bool     // keeps the symbol table
 	// static links C code statically, because the hosts' libc is not known.
 	static bool
 	needs  []tool // beside Go and, if static, a C compiler
@@ -59,7 +57,10 @@ func (g goBuild) toolchain(w *workshop) string {
 
 // args returns the arguments of `go build`, up to the output file.
 func (g goBuild) args() []string {
-	ld := []string{"-s", "-w", "-buildid="}
+	ld := []string{"-w", "-buildid="}
+	if !g.symbols {
+		ld = append(ld, "-s")
+	}
 	for _, s := range g.set {
 		ld = append(ld, "-X", s)
 	}
@@ -67,11 +68,17 @@ func (g goBuild) args() []string {
 		// The linker of gcc would add an identifier of its own to the file.
 		ld = append(ld, "-linkmode", "external", "-extldflags", "'-static -Wl,--build-id=none'")
 	}
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-tags=" + strings.Join(g.tags, ","), "-ldflags=" + strings.Join(ld, " ")}
-	if g.noDWARF {
-		args = append(args, "-gcflags=all=-dwarf=false")
-	}
-	return args
+	return []string{"build", "-trimpath", compilerFlags, "-buildvcs=false", g.tagFlag(), "-ldflags=" + strings.Join(ld, " ")}
+}
+
+// All programs, and the Makefile, have the same flags, so that Go's build cache has each package once.
+const (
+	compilerFlags = "-gcflags=all=-dwarf=false" // saves a sixth of the compiler's time
+	commonTag     = "grpcnotrace"               // without it the linker keeps every exported method (Kubernetes' hack/lib/golang.sh)
+)
+
+func (g goBuild) tagFlag() string {
+	return "-tags=" + strings.Join(append([]string{commonTag}, g.tags...), ",")
 }
 
 func (g goBuild) make(ctx context.Context, w *workshop, dir string) error {
@@ -183,7 +190,7 @@ type listed struct {
 // hashTree hashes the packages of muster's tree that g's programs consist of, and
 // the versions of all others: an edit rebuilds only the programs that it affects.
 func hashTree(ctx context.Context, w *workshop, g goBuild, h io.Writer) error {
-	args := []string{"list", "-deps", "-tags=" + strings.Join(g.tags, ","),
+	args := []string{"list", "-deps", g.tagFlag(),
 		"-json=Dir,ImportPath,Standard,Module,GoFiles,CgoFiles,CFiles,HFiles,SFiles,EmbedFiles", "--"}
 	for _, p := range g.programs {
 		args = append(args, p.pkg)

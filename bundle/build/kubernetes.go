@@ -21,7 +21,7 @@ func kubernetesPrograms(version string) recipe {
 	return recipe{
 		name: "kubernetes", version: version, group: bundle.Core, license: "Apache-2.0",
 		module:  "k8s.io/kubernetes@v" + version,
-		release: kubernetesRelease("v" + version + "/"),
+		release: kubernetesRelease(version),
 		makers:  []maker{kubernetesBuild(sourceOf(version), program{"kubernetes", kubernetesModule}, upstream("kubelet"))},
 		diskMiB: 5000,
 	}
@@ -46,8 +46,7 @@ func kubernetesBuild(r kubernetes.Release, programs ...program) goBuild {
 	if slices.Contains(formerReleases(), r) {
 		dir = "bundle/modules/former/kubernetes-" + r.Version
 	}
-	// Without this tag the linker keeps every exported method (hack/lib/golang.sh).
-	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set, tags: []string{"grpcnotrace"}, noDWARF: true}
+	return goBuild{dir: dir, shared: "bundle/modules/kubernetes", programs: programs, set: set}
 }
 
 // formerReleases are those that an earlier release of muster has built, and that scripts may still name.
@@ -69,6 +68,8 @@ func sourceOf(version string) kubernetes.Release {
 // the newest release that muster builds.
 const agnhostVersion = "2.66.1"
 
+func busybox() debian { return debian{pkg: "busybox-static", path: "bin/busybox", name: "busybox"} }
+
 // agnhost is the image of Kubernetes' own network tests, and the sample
 // Deployment. The tests also run a shell and small tools in it. It is the same in
 // all bundles, so that its pods need no other image after an upgrade.
@@ -79,7 +80,7 @@ func agnhost() recipe {
 		module: "k8s.io/kubernetes/test/images/agnhost@v" + newest.Version + " and busybox-static of Debian",
 		makers: []maker{
 			kubernetesBuild(newest, program{"agnhost", "k8s.io/kubernetes/test/images/agnhost"}),
-			debian{pkg: "busybox-static", path: "bin/busybox", name: "busybox"},
+			busybox(),
 		},
 		image: &image{
 			Ref:    registry + "agnhost:" + agnhostVersion,
@@ -91,4 +92,13 @@ func agnhost() recipe {
 		},
 		diskMiB: 1000,
 	}
+}
+
+// withoutShell returns the recipe of agnhost without Debian's busybox, which the sample does not need.
+func withoutShell(r recipe) recipe {
+	img := *r.image
+	img.Layers = img.Layers[1:]
+	r.makers, r.image, r.license = r.makers[:1], &img, "Apache-2.0"
+	r.module, _, _ = strings.Cut(r.module, " ")
+	return r
 }

@@ -49,6 +49,9 @@ type Options struct {
 	// From is a directory, or an http(s) URL, of release files to take instead
 	// of building; docs/bundle.md has its layout. Empty: build everything.
 	From string
+	// Download takes the release files that can be reached at their projects' addresses, or at
+	// $MUSTER_MIRROR, and builds the rest. Later builds of that bundle keep them. From overrides it.
+	Download bool
 	// Checksums is a file with the SHA256 of each release file, as sha256sum
 	// writes it; without one the checksums are taken from where the files are.
 	Checksums string
@@ -71,6 +74,7 @@ const (
 	Made     Stage = "made"     // built, and now in the cache
 	Cached   Stage = "cached"   // no input has changed
 	Repaired Stage = "repaired" // the old bundle was unusable, for Reason
+	Noted    Stage = "noted"    // the build differs from what was asked for, as Reason says
 )
 
 // Event is a step of a build.
@@ -80,7 +84,9 @@ type Event struct {
 	Elapsed           time.Duration // since this artifact was begun
 	Size, BlobSize    int64         // bytes; with Made and Cached
 	Reason            string
-	Download          bool // the artifact is made from release files, and not compiled
+	Download          bool          // the artifact is made from release files, and not compiled
+	Part, Parts       int           // its number among the artifacts that were not in the cache, and their count
+	Remaining         time.Duration // of the whole build; an estimate
 }
 
 // OutVariable is the environment variable that replaces the default directory of bundles.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -59,8 +58,12 @@ func (p Patch) Apply(ctx context.Context, base *bundle.Bundle) (*bundle.Bundle, 
 	if err != nil {
 		return nil, err
 	}
-	if recipes, err = useReleases(recipes, origin, p.Checksums); err != nil {
+	f, err := newFetch(origin, p.Checksums)
+	if err != nil {
 		return nil, err
+	}
+	for i, r := range recipes {
+		recipes[i] = f.of(r.release.files).replace(r)
 	}
 	stored, err := Bundles()
 	if err != nil {
@@ -96,7 +99,7 @@ func (p Patch) recipes(base *bundle.Bundle) ([]recipe, error) {
 				return nil, fmt.Errorf("%s %s is not a patch release of the bundle's %s: another minor version needs a release of muster that is tested with it", project, v, old.Version)
 			}
 			module, _, _ := strings.Cut(strings.TrimPrefix(old.Module, releasedPrefix), "@")
-			all = append(all, recipe{name: name, version: v, group: old.Group, license: old.License, module: module + "@v" + v, release: files[name], patch: true})
+			all = append(all, recipe{name: name, version: v, group: old.Group, license: old.License, module: module + "@v" + v, release: files[name]})
 		}
 	}
 	return slices.DeleteFunc(forArchitectures(all), func(r recipe) bool { return !slices.Contains(architectures, r.arch) }), nil
@@ -106,16 +109,13 @@ func (p Patch) recipes(base *bundle.Bundle) ([]recipe, error) {
 func published(project, v string) map[string]*release {
 	switch project {
 	case "kubernetes":
-		return map[string]*release{project: kubernetesRelease("dl.k8s.io/release/v" + v + "/")}
+		return map[string]*release{project: kubernetesRelease(v)}
 	case "runc":
-		return map[string]*release{project: runcRelease("github.com/opencontainers/runc/releases/download/v" + v + "/")}
+		return map[string]*release{project: runcRelease(v)}
 	case "containerd":
-		// The static archive does not depend on the hosts' version of glibc.
-		archive := "github.com/containerd/containerd/releases/download/v" + v + "/containerd-static-" + v + "-linux-" + runtime.GOARCH + ".tar.gz"
 		all := map[string]*release{}
 		for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr"} {
-			all[name] = archived(archive, archive+".sha256sum", map[string]string{"bin/" + name: name})
-			all[name].license = "Apache-2.0 AND " + staticLicenses
+			all[name] = containerdRelease(v, name)
 		}
 		return all
 	}

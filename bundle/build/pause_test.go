@@ -16,9 +16,6 @@ import (
 // buildPause compiles the program of the pause image.
 func buildPause(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("gcc"); err != nil {
-		t.Skip("needs gcc")
-	}
 	dir := t.TempDir()
 	if err := pauseBuild().make(t.Context(), &workshop{source: tree}, dir); err != nil {
 		t.Fatal(err)

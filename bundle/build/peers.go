@@ -71,7 +71,7 @@ func peers(version string) []recipe {
 		},
 		{
 			name: "peer-pause", version: pauseVersion, group: bundle.Peer, license: "Apache-2.0",
-			module:  "github.com/muster-project/muster/bundle/modules/pause",
+			module:  "github.com/muster-project/muster/" + pausePackage,
 			makers:  []maker{pauseBuild()},
 			image:   pauseImage(registry + "pause:3.10.2"),
 			diskMiB: 1,

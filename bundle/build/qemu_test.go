@@ -6,11 +6,13 @@ package build
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
@@ -55,5 +57,24 @@ func TestProgramsForARM64(t *testing.T) {
 	}
 	if config, err := img.ConfigFile(); err != nil || config.Architecture != "arm64" {
 		t.Errorf("the image pause is for %+v, %v", config, err)
+	}
+}
+
+func TestPauseForARM64(t *testing.T) {
+	dir := t.TempDir()
+	if err := pauseBuild().make(t.Context(), (&workshop{source: tree}).on("arm64"), dir); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("qemu-aarch64-static", dir+"/pause", "-v").Output(); err != nil || string(out) != "pause "+pauseVersion+" (muster)\n" {
+		t.Errorf("-v prints %q, %v", out, err)
+	}
+	// The shell leaves a child behind, and becomes pause.
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "sleep 1 & exec qemu-aarch64-static "+dir+"/pause")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	waitUntil(t, "the child is collected", func() bool { return statusField(cmd.Process.Pid, "Name") != "sh" && children(t, cmd.Process.Pid) == "" })
+	if err := errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()); err != nil {
+		t.Errorf("after SIGTERM: %v", err)
 	}
 }

@@ -32,11 +32,11 @@ type recipe struct {
 	image         *image   // nil: the makers' files are the artifact
 	release       *release // how its project publishes it; nil: not as files
 	own           bool     // built from muster's tree: changes often, so it is compressed quickly
-	patch         bool     // downloaded while a user waits, so it is compressed quickly too
+	downloaded    bool     // while a user waits, so it is compressed quickly too
 	diskMiB       int64    // maximum disk space of its build, including Go's build cache
 }
 
-// A maker produces files. The makers are goBuild, cBuild, debian, debianTree and
+// A maker produces files. The makers are goBuild, pauseMaker, debian, debianTree and
 // fetch.
 type maker interface {
 	// inputs returns everything that the result of make depends on.
@@ -71,7 +71,7 @@ func (r recipe) ref() string {
 // sent to every host is worth 11 seconds; what is built after each edit is not.
 // A window above 8 MB saves one percent and costs every host memory.
 func (r recipe) level() zstd.EncoderLevel {
-	if r.own || r.patch {
+	if r.own || r.downloaded {
 		return zstd.SpeedBetterCompression
 	}
 	return zstd.SpeedBestCompression

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/computer"
 )
 
 // workshop has what makers need: directories, tools and their versions.
@@ -32,9 +33,6 @@ type workshop struct {
 }
 
 func newWorkshop(ctx context.Context, o Options) (*workshop, error) {
-	if runtime.GOOS != "linux" { // some programs need gcc and a C library for Linux
-		return nil, errors.New("bundles can be built on Linux only: build it there, and copy the file of `muster bundle pack`; or use a release of muster, which downloads its bundle")
-	}
 	w := &workshop{source: o.Source, cache: o.Cache, goCache: o.GoCache}
 	// Which tools are needed depends on what is in the cache.
 	if _, err := exec.LookPath("go"); err == nil {
@@ -44,7 +42,7 @@ func newWorkshop(ctx context.Context, o Options) (*workshop, error) {
 		}
 		w.goVersion = strings.TrimSpace(version)
 	}
-	if _, err := exec.LookPath("gcc"); err == nil {
+	if _, err := exec.LookPath("gcc"); err == nil && runtime.GOOS == "linux" {
 		cc, err := w.output(ctx, nil, w.source, "gcc", "--version")
 		if err != nil {
 			return nil, err
@@ -77,6 +75,9 @@ func (w *workshop) goEnv(cgo bool) []string {
 	}
 	if w.arch != "" {
 		env = append(env, "GOARCH="+w.arch)
+	}
+	if os.Getenv("GOGC") == "" { // the compiler spends much of its time collecting garbage
+		env = append(env, "GOGC=400", "GOMEMLIMIT=2GiB")
 	}
 	if w.goCache != "" {
 		env = append(env, "GOCACHE="+w.goCache)
@@ -161,7 +162,7 @@ func debTools() []tool {
 // Packages returns the Debian packages that are needed to build every artifact,
 // beside Go itself.
 func Packages() []string {
-	return []string{"gcc", "libc6-dev", "libseccomp-dev", "pkg-config"}
+	return computer.Packages(computer.BundleTools())
 }
 
 // missing returns an error that names all missing tools of the recipes.
@@ -174,8 +175,11 @@ func (w *workshop) missing(ctx context.Context, recipes []recipe) error {
 				continue
 			}
 			seen[t] = true
+			if t != goTool() && runtime.GOOS != "linux" {
+				return fmt.Errorf("%s can be compiled only on Linux: let `muster bundle build --download` reach its release files or a mirror (docs/install.md), or build the bundle on Linux", r.name)
+			}
 			if !w.has(ctx, t) {
-				errs = append(errs, fmt.Errorf("%s needs %s%s, which is not installed: apt-get install %s", r.name, t.command, t.pkgConfig, t.debian))
+				errs = append(errs, fmt.Errorf("%s needs %s%s, which is not installed: %s", r.name, t.command, t.pkgConfig, computer.InstallAdvice(t.debian)))
 			}
 		}
 	}

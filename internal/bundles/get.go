@@ -71,7 +71,7 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 	case err == nil:
 		return nil
 	case g.Build != nil && errors.Is(err, errNoRelease):
-		g.Note(fmt.Sprintf("muster %s: %v. Building its bundle, which can take half an hour.", version.Version, err))
+		g.Note(fmt.Sprintf("muster %s: %v. Building its bundle.", version.Version, err))
 		if _, err := bundle.Open(filepath.Join(built, kubernetes)); errors.Is(err, fs.ErrNotExist) {
 			dir = built // where `muster bundle build` adds to it
 		}

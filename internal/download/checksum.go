@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,9 +16,10 @@ import (
 
 // Checksum finds the SHA256 of a file in a checksum file. Projects write either one bare hash, or lines as
 // sha256sum prints them; runc wraps these in a PGP signature. Of lines with the file's base name, those
-// count whose paths have the most in common with its own: each architecture has a kubelet.
+// count whose paths have the most in common with its own: each architecture has a kubelet. The
+// file may also be the answer of GitHub's API for a release.
 func Checksum(raw []byte, name string) (string, error) {
-	raw, _, _ = bytes.Cut(raw, []byte("-----BEGIN PGP SIGNATURE-----"))
+	raw, _, _ = bytes.Cut(assetDigests(raw), []byte("-----BEGIN PGP SIGNATURE-----"))
 	found, best := map[string]bool{}, 1
 	lines := bufio.NewScanner(bytes.NewReader(raw))
 	for lines.Scan() {
@@ -52,6 +54,23 @@ func Checksum(raw []byte, name string) (string, error) {
 		return sums[0], nil
 	}
 	return "", fmt.Errorf("checksum of %s: two different ones, %s and %s", name, sums[0], sums[1])
+}
+
+// assetDigests converts a release of GitHub's API to the lines of sha256sum, and returns any other text as it is.
+func assetDigests(raw []byte) []byte {
+	var release struct {
+		Assets []struct{ Name, Digest string }
+	}
+	if json.Unmarshal(raw, &release) != nil {
+		return raw
+	}
+	var lines []byte
+	for _, a := range release.Assets {
+		if sum, ok := strings.CutPrefix(a.Digest, "sha256:"); ok {
+			lines = fmt.Appendln(lines, sum, a.Name)
+		}
+	}
+	return lines
 }
 
 // commonSuffix counts the equal elements at the ends of two paths.

@@ -46,6 +46,17 @@ func (o Origin) Read(ctx context.Context, path string) ([]byte, error) {
 	return data, nil
 }
 
+// Check returns an error unless a file can be opened.
+func (o Origin) Check(ctx context.Context, path string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, maxSilence, errSilent)
+	defer cancel()
+	r, _, err := o.open(ctx, path, 0)
+	if err != nil {
+		return err
+	}
+	return r.Close()
+}
+
 // Save downloads a file, which gets the name to only if it has the SHA256 sum. It continues an interrupted
 // download, and reconnects as long as that adds data. The caller must prevent concurrent calls for one file.
 func (o Origin) Save(ctx context.Context, path, sum, to string) error {

@@ -59,7 +59,7 @@ func TestDocumentedVersions(t *testing.T) {
 			t.Errorf("docs/versions.md has %+v for %s, want %+v", rows[p.name], p.name, want)
 		}
 	}
-	if source, err := os.ReadFile(filepath.Join(tree, "bundle/modules/pause/pause.c")); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
+	if source, err := os.ReadFile(filepath.Join(tree, "bundle/build/internal/pause/main.go")); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
 		t.Errorf("docs/versions.md: pause %s: %v", rows["pause"].version, err)
 	}
 	if minors == 0 || len(rows) < 7 {

@@ -1,56 +1,98 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command prerequisites prints the Debian packages, one a line, that are needed
-// to build the bundle, the lab and their tests, and those of the groups that are
-// its arguments. The Makefile installs the missing ones.
+// Command prerequisites prepares this computer for targets of the Makefile. Its arguments name groups of needs. It
+// prints all reasons why the computer is unfit, or else installs the missing packages. It imports nothing that
+// takes long to compile.
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/bundle/build"
-	"github.com/muster-project/muster/lab"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/computer"
+	"github.com/muster-project/muster/internal/prose"
 )
 
-// group lists packages that only some targets of the Makefile need.
-func group(name string) ([]string, bool) {
-	switch name {
-	case "emulator": // make kernels
-		return lab.EmulatorPackages(), true
-	case "unit": // make unit, whose tests have OpenSSH's server as the other end, compare with Ansible, download with curl, and cut networks
-		return append(sshtest.Packages(), "ansible-core", "curl", "iproute2", "nftables"), true
-	case "arm64": // make arm64, and bundles for such hosts
-		return []string{"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"}, true
-	case "scenarios": // make verify, which has emulated machines, a router with BGP, the network of a cloud, and Let's Encrypt's server for tests
-		return append(lab.EmulatorPackages(), "bird2", "nftables", "pebble"), true
-	case "vagrant": // make verify, which builds a box and boots it
-		return []string{"dnsmasq-base", "fdisk", "iproute2", "libvirt-daemon-system", "qemu-system-x86", "qemu-utils", "vagrant", "vagrant-libvirt"}, true
-	case "browser": // make browser
-		return []string{"chromium", "fonts-dejavu-core"}, true
-	case "ansible": // make bench, which compares with it
-		return []string{"ansible-core"}, true
-	case "containers": // make shim-conformance, whose images are busybox and whose tests look into processes
-		return []string{"busybox-static", "criu", "iptables", "lsof", "procps", "strace", "xfsprogs"}, true
-	}
-	return nil, false
+// groups has the Debian packages of the groups other than lab and bundle.
+var groups = map[string][]string{
+	// Unit tests log in to OpenSSH's server, compare with Ansible, download with curl, and cut networks.
+	"unit": {"ansible-core", "curl", "e2fsprogs", "fish", "git", "iproute2", "nftables", "openssh-client", "openssh-server", "sudo", "tcsh"},
+	// Scenarios have a router with BGP, the network of a cloud, and Let's Encrypt's server for tests.
+	"scenarios": {"bird2", "git", "nftables", "pebble"},
+	// The images of containerd's tests are busybox, and the tests inspect processes.
+	"containers": {"busybox-static", "criu", "iptables", "lsof", "procps", "strace", "xfsprogs"},
+	"ansible":    {"ansible-core"},
+	"arm64":      {"gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user-static"},
+	"browser":    {"chromium", "fonts-dejavu-core"},
+	"emulator":   {"qemu-system-x86", "qemu-utils", "xz-utils"},
+	"release":    {"git", "openssh-client"},
+	"vagrant":    {"dnsmasq-base", "fdisk", "iproute2", "libvirt-daemon-system", "qemu-system-x86", "qemu-utils", "vagrant", "vagrant-libvirt"},
 }
 
 func main() {
-	all := slices.Concat(lab.Packages(), build.Packages())
-	for _, name := range os.Args[1:] {
-		more, ok := group(name)
-		if !ok {
-			fmt.Fprintf(os.Stderr, "prerequisites: no group %q: want ansible, arm64, browser, containers, emulator, scenarios, unit or vagrant\n", name)
-			os.Exit(1)
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "This computer is not ready:")
+		for line := range strings.Lines(err.Error()) {
+			fmt.Fprintln(os.Stderr, "-", strings.Join(prose.Lines(line, prose.Width-2, "  "), "\n"))
 		}
-		all = append(all, more...)
-	}
-	slices.Sort(all)
-	if _, err := fmt.Fprintln(os.Stdout, strings.Join(slices.Compact(all), "\n")); err != nil {
 		os.Exit(1)
 	}
+}
+
+func run(names []string) error {
+	var missing []string
+	var unfit error
+	for _, name := range names {
+		packages, err := check(name)
+		missing = append(missing, packages...)
+		unfit = errors.Join(unfit, err)
+	}
+	slices.Sort(missing)
+	missing = slices.Compact(missing)
+	if !computer.UsesApt() || os.Geteuid() != 0 {
+		return errors.Join(unfit, computer.NotInstalled(missing))
+	}
+	if unfit != nil || len(missing) == 0 {
+		return unfit
+	}
+	return install(missing)
+}
+
+// check returns the packages that a group lacks, and the faults that no package mends.
+func check(group string) (missing []string, _ error) {
+	packages, known := groups[group]
+	switch {
+	case group == "lab":
+		return checkLab()
+	case group == "bundle":
+		return computer.Missing(computer.BundleTools()), nil
+	case !known:
+		return nil, fmt.Errorf("unknown group %q: correct the Makefile", group)
+	case !computer.UsesApt():
+		fmt.Fprintln(os.Stderr, "Not checked:", computer.InstallAdvice(packages...))
+		return nil, nil
+	}
+	return slices.DeleteFunc(slices.Clone(packages), installed), nil
+}
+
+func installed(name string) bool {
+	out, err := exec.Command("dpkg-query", "--show", "--showformat=${db:Status-Status}", name).Output()
+	return err == nil && strings.HasPrefix(string(out), "installed")
+}
+
+func install(packages []string) error {
+	fmt.Fprintln(os.Stderr, "installing", strings.Join(packages, " "))
+	for _, args := range [][]string{{"update", "-qq"}, append([]string{"install", "--yes", "-qq", "--no-install-recommends"}, packages...)} {
+		cmd := exec.Command("apt-get", args...)
+		cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
+		cmd.Stderr = os.Stderr
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("apt-get %s: %w: correct what it has printed above", args[0], err)
+		}
+	}
+	return nil
 }

@@ -65,6 +65,7 @@ func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
 	f.StringVar(&o.settings.Cache, "cache", "", "directory of finished artifacts (default muster/bundle in the user's cache directory)")
 	f.StringVar(&o.settings.Source, "source", "", "muster's source tree (default the one around the working directory)")
 	f.StringVar(&o.settings.From, "from", "", "directory or http(s) URL of release files to take instead of building (docs/bundle.md)")
+	f.BoolVar(&o.settings.Download, "download", false, "take the release files that can be reached, from $MUSTER_MIRROR if that is set, and compile the rest")
 	f.StringSliceVar(&o.settings.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, client (crictl, helm, k9s), peer")
 	f.StringSliceVar(&o.settings.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
 	f.StringSliceVar(&o.settings.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
