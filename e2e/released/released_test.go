@@ -29,7 +29,25 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-const first = "testdata/9fac7d36/"
+// samples are the files of one release.
+type samples struct {
+	dir    string
+	bundle string // the version of its bundle
+}
+
+func TestSamplesOpen(t *testing.T) {
+	bundles := map[string]string{"9fac7d36": "1.37.3+23ccc644544b", "95cfafc5": "1.37.3+15b4a089dde4"}
+	for _, commit := range Commits() {
+		s := samples{"testdata/" + commit + "/", bundles[commit]}
+		t.Run(commit+"/Inventory", s.testInventory)
+		t.Run(commit+"/BackupAndMark", s.testBackupAndMark)
+		t.Run(commit+"/Bundle", s.testBundle)
+		t.Run(commit+"/SavedPlan", s.testSavedPlan)
+		t.Run(commit+"/Journal", s.testJournal)
+		t.Run(commit+"/Records", s.testRecords)
+		t.Run(commit+"/Shim", s.testShim)
+	}
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -38,9 +56,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func read(t *testing.T, name string) []byte {
+func (s samples) read(t *testing.T, name string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(first + name)
+	data, err := os.ReadFile(s.dir + name)
 	must(t, err)
 	return data
 }
@@ -57,17 +75,17 @@ func keepsLines(t *testing.T, sample, again []byte) {
 	}
 }
 
-func TestInventory(t *testing.T) {
-	text := read(t, "inventory.yaml")
+func (s samples) testInventory(t *testing.T) {
+	text := s.read(t, "inventory.yaml")
 	inv, err := inventory.ParseStored(text)
 	must(t, err)
 	keepsLines(t, text, inv.YAML())
 }
 
-func TestBackupAndMark(t *testing.T) {
-	keys, err := backup.LoadIdentities(first + "backup.key")
+func (s samples) testBackupAndMark(t *testing.T) {
+	keys, err := backup.LoadIdentities(s.dir + "backup.key")
 	must(t, err)
-	archive, err := backup.Open(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(read(t, "backup.base64"))), keys...)
+	archive, err := backup.Open(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(s.read(t, "backup.base64"))), keys...)
 	must(t, err)
 	defer archive.Close()
 	must(t, backup.Entry{Recipients: archive.Recipients}.CheckKeys(keys))
@@ -90,7 +108,7 @@ func TestBackupAndMark(t *testing.T) {
 
 	inv, err := inventory.ParseStored(file(templates.InventoryPath))
 	must(t, err)
-	mark := string(read(t, "host"+facts.ClusterFile))
+	mark := string(s.read(t, "host"+facts.ClusterFile))
 	h, _ := inv.Host(preflight.HostName(mark))
 	if now := preflight.Mark(inv, h); !strings.HasPrefix(now, mark) { // marks are compared line by line
 		t.Errorf("the mark was\n%s\nand is now\n%s", mark, now)
@@ -98,32 +116,32 @@ func TestBackupAndMark(t *testing.T) {
 }
 
 // The sample has the index and the manifests.
-func TestBundle(t *testing.T) {
-	b, err := bundle.Open(first + "bundle")
+func (s samples) testBundle(t *testing.T) {
+	b, err := bundle.Open(s.dir + "bundle")
 	must(t, err)
-	if b.Version() != "1.37.3+23ccc644544b" || len(b.Artifacts()) != 15 {
+	if b.Version() != s.bundle || len(b.Artifacts()) != 15 {
 		t.Errorf("%s has %d artifacts", b.Version(), len(b.Artifacts()))
 	}
 }
 
-func TestSavedPlan(t *testing.T) {
-	p, err := saved.Read(first + "saved.plan")
+func (s samples) testSavedPlan(t *testing.T) {
+	p, err := saved.Read(s.dir + "saved.plan")
 	must(t, err)
 	again, err := json.MarshalIndent(p, "", "  ")
 	must(t, err)
-	keepsLines(t, read(t, "saved.plan"), again)
+	keepsLines(t, s.read(t, "saved.plan"), again)
 }
 
-func TestJournal(t *testing.T) {
-	entries, err := agent.ReadJournal(&host.Host{Root: first + "host"})
+func (s samples) testJournal(t *testing.T) {
+	entries, err := agent.ReadJournal(&host.Host{Root: s.dir + "host"})
 	must(t, err)
 	again, err := json.Marshal(entries)
 	must(t, err)
-	keepsLines(t, read(t, "host"+step.JournalPath), again)
+	keepsLines(t, s.read(t, "host"+step.JournalPath), again)
 }
 
-func TestRecords(t *testing.T) {
-	runs, err := records.Read(&host.Host{Root: first + "host"}, "", 1<<20)
+func (s samples) testRecords(t *testing.T) {
+	runs, err := records.Read(&host.Host{Root: s.dir + "host"}, "", 1<<20)
 	if err != nil || len(runs) != 2 {
 		t.Fatalf("%d runs, %v", len(runs), err)
 	}
@@ -135,11 +153,11 @@ func TestRecords(t *testing.T) {
 }
 
 // Package task tests the records in it.
-func TestShim(t *testing.T) {
+func (s samples) testShim(t *testing.T) {
 	var state supervisor.State
 	var sample bytes.Buffer
-	must(t, json.Unmarshal(read(t, "shim.json"), &state))
-	must(t, json.Indent(&sample, read(t, "shim.json"), "", " "))
+	must(t, json.Unmarshal(s.read(t, "shim.json"), &state))
+	must(t, json.Indent(&sample, s.read(t, "shim.json"), "", " "))
 	again, err := json.MarshalIndent(state, "", " ")
 	must(t, err)
 	keepsLines(t, sample.Bytes(), again)

@@ -9,18 +9,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/e2e/released"
 	"github.com/muster-project/muster/internal/cli/console"
 	"github.com/muster-project/muster/internal/cli/exit"
 )
 
-// A line of the file is a command of the first release, and after a colon its flags as NAME,SHORTHAND,TYPE.
+// A line of each file is a command of that release, and after a colon its flags as NAME,SHORTHAND,TYPE.
 func TestReleasedCommandsAndFlagsExist(t *testing.T) {
-	released, err := os.ReadFile("testdata/released-commands.txt")
-	if err != nil {
-		t.Fatal(err)
+	var commands []byte
+	for _, commit := range released.Commits() {
+		text, err := os.ReadFile("testdata/released/" + commit + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		commands = append(commands, text...)
 	}
 	root := newRootCommand(console.Streams{Out: io.Discard, Err: io.Discard})
-	for line := range strings.Lines(string(released)) {
+	for line := range strings.Lines(string(commands)) {
 		command, flags, _ := strings.Cut(line, ":")
 		cmd, rest, err := root.Find(strings.Fields(command)[1:])
 		if err != nil || len(rest) > 0 {

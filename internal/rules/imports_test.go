@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/shimcmd", "internal/cmdline", "internal/inventoryfile", "deploy", "release"},
 	{"bundle/build", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
 	{"diagnose", "internal/bundles", "internal/prerequisites", "services", "plan/history"},
-	{"facts", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
+	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
 	{"phases", "internal/nodecmd"},
 	{"pool", "upgrade"},

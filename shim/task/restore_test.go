@@ -9,12 +9,19 @@ import (
 	"os"
 	"testing"
 
+	"github.com/muster-project/muster/e2e/released"
 	"github.com/muster-project/muster/shim/api"
 )
 
-func TestRecordOfTheFirstRelease(t *testing.T) {
+func TestRecordsOfReleases(t *testing.T) {
+	for _, commit := range released.Commits() {
+		t.Run(commit, func(t *testing.T) { readRecordOf(t, commit) })
+	}
+}
+
+func readRecordOf(t *testing.T, commit string) {
 	var state struct{ Records map[string][]byte }
-	text, err := os.ReadFile("../../e2e/released/testdata/9fac7d36/shim.json")
+	text, err := os.ReadFile("../../e2e/released/testdata/" + commit + "/shim.json")
 	if err := errors.Join(err, json.Unmarshal(text, &state)); err != nil {
 		t.Fatal(err)
 	}
