@@ -52,6 +52,9 @@ func (qemu) Start(ctx context.Context, m launch) (Process, error) {
 			return Process{}, err
 		}
 	}
+	for _, suffix := range []string{kernelSuffix, initrdSuffix} {
+		_ = os.Link(filepath.Join(m.Dir, suffix[1:]), m.Base+suffix) // only labs of release 95cfafc5 have them there
+	}
 	cmd := exec.Command(emulator, append(qemuArguments(m.Base, m.MemoryMiB, append(m.kernelArguments(), "init=/boot/init")...),
 		"-drive", "if=virtio,format=qcow2,file="+diskFile,
 		"-drive", "if=virtio,format=raw,readonly=on,file="+seedFile,

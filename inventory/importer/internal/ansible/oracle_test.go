@@ -4,7 +4,6 @@ package ansible
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -104,11 +103,8 @@ func listed(t *testing.T, path string) map[string]Host {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if errors.Is(err, exec.ErrNotFound) {
-		t.Skip("needs ansible-inventory to compare with")
-	}
 	if err != nil {
-		t.Fatalf("%v\n%s", err, &stderr)
+		t.Fatalf("%v (make unit installs ansible-core)\n%s", err, &stderr)
 	}
 	var list map[string]struct {
 		Hosts, Children []string
