@@ -89,7 +89,9 @@ func (t Taints) merge(n node) (list []json.RawMessage, changed bool, err error) 
 		if err := json.Unmarshal(raw, &one); err != nil {
 			return nil, false, fmt.Errorf("taints of node %s: %w", t.Node, err)
 		}
-		if slices.Contains(noted, one) && !slices.Contains(t.Taints, one) {
+		// The API server refuses two taints with the same key and effect.
+		replaced := slices.ContainsFunc(t.Taints, func(own Taint) bool { return own.Key == one.Key && own.Effect == one.Effect })
+		if (replaced || slices.Contains(noted, one)) && !slices.Contains(t.Taints, one) {
 			changed = true
 			continue
 		}
