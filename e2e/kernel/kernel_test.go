@@ -28,7 +28,7 @@ func TestProxierOnRealKernel(t *testing.T) {
 // beside them.
 func suite(t *testing.T, dir, source string) {
 	t.Helper()
-	build(t, "test", "-c", "-vet=off", "-tags", "kernel", "-o", filepath.Join(dir, filepath.Base(source)+".test"), source)
+	build(t, "test", "-c", "-vet=off", "-tags", "grpcnotrace,kernel", "-o", filepath.Join(dir, filepath.Base(source)+".test"), source)
 	data := filepath.Join(source, "testdata")
 	if _, err := os.Stat(data); err != nil {
 		return

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/e2e/internal/evidence"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -37,6 +38,7 @@ func machine(t *testing.T, name, folder string) *lab.Lab {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		evidence.Keep(t, l)
 		if err := l.Down(context.Background()); err != nil {
 			t.Error(err)
 		}

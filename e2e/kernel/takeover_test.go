@@ -14,6 +14,8 @@ import (
 // TestTakeoverFromKubeProxy builds kube-proxy, muster-proxier and the tests of
 // taking over from the one to the other, and of living beside firewalls, and
 // runs them on a lab machine. Each makes its own namespaces.
+//
+//verify:uses bundle/modules
 func TestTakeoverFromKubeProxy(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // the machine's C library is not this computer's
 	dir := t.TempDir()

@@ -18,6 +18,10 @@ import (
 )
 
 // TestAddons uses each add-on as people do: it is switched on in a running cluster, and off again.
+//
+//verify:uses bundle/modules/traefik bundle/modules/local-path-provisioner bundle/modules/victoria-logs bundle/modules/metrics-server
+//verify:uses bundle/modules/distribution bundle/modules/prometheus bundle/modules/alertmanager bundle/modules/kube-state-metrics
+//verify:uses bundle/modules/node-exporter docs/addons.md
 func TestAddons(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-addons", Machines: lab.Standard(1, 1, 0, 2048)})
 	machines := []string{"cp-1", "w-1"}
@@ -174,6 +178,8 @@ func (u *user) addonsOff(t *testing.T) {
 }
 
 // TestAddonLosesItsVolume replaces the machine with the volume of an add-on, which then starts with an empty one.
+//
+//verify:uses bundle/modules/local-path-provisioner bundle/modules/distribution
 func TestAddonLosesItsVolume(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-volume", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "init")
@@ -190,6 +196,8 @@ func TestAddonLosesItsVolume(t *testing.T) {
 }
 
 // TestAddonsInOperation takes a cluster with add-ons through what happens after its first day.
+//
+//verify:uses bundle/modules/local-path-provisioner bundle/modules/kube-network-policies bundle/modules/distribution
 func TestAddonsInOperation(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-operation", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "addons", "enable", "local-path", "network-policies", "registry")

@@ -33,8 +33,10 @@ func TestAdopt(t *testing.T) {
 }
 
 // TestAdoptControlPlanes is the same with three control planes, where no request to the API may fail either.
+//
+//verify:cores 2
 func TestAdoptControlPlanes(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-adopt", Machines: controlPlanesWithPods()})
+	u := newUser(t, lab.Spec{Name: "e2e-adopt-planes", Machines: controlPlanesWithPods()})
 	k := kubeadmCluster{machines: []string{"cp-1", "cp-2", "cp-3"}, client: "cp-2"}
 	k.install(t, u, u.peerBundle(t))
 	k.adopted(t, u)

@@ -23,6 +23,8 @@ import (
 )
 
 // TestCertManager has certificates issued by a CA in the cluster and by an ACME server, and served by the ingress.
+//
+//verify:uses bundle/modules/cert-manager bundle/modules/traefik
 func TestCertManager(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-certs", Machines: lab.Standard(1, 1, 0, 2048)})
 	u.muster(t, "addons", "enable", "cert-manager", "ingress")
@@ -148,7 +150,7 @@ spec:
 func (u *user) pebble(t *testing.T) []byte {
 	program, err := os.ReadFile("/usr/bin/pebble")
 	if err != nil {
-		t.Fatalf("%v: `make e2e` installs the Debian package pebble", err)
+		t.Fatalf("%v: `make verify` installs the Debian package pebble", err)
 	}
 	server := newPrivateServer(t, "10.77.0.11")
 	config := `{"pebble": {"listenAddress": "10.77.0.11:14000", "certificate": "cert", "privateKey": "key", "httpPort": 80, "tlsPort": 443}}`

@@ -23,6 +23,8 @@ import (
 
 // TestClients uses helm, k9s and crictl as docs/bundle.md describes. It has a bundle of its own,
 // so that the default one does not get them.
+//
+//verify:uses bundle/modules/helm bundle/modules/crictl bundle/modules/k9s
 func TestClients(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bundle")
 	t.Setenv("MUSTER_BUNDLE", dir)

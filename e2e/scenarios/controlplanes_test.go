@@ -26,6 +26,8 @@ const vip = "10.77.0.9"
 // TestControlPlanes takes each of three control planes away in every way that a lab
 // can, while clients write to the API: on a node through its local address and through
 // the Service, and outside of the cluster through the virtual address.
+//
+//verify:cores 2
 func TestControlPlanes(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-planes", Machines: lab.Standard(3, 1, 0, 2048)})
 	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1"}

@@ -15,8 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/muster-project/muster/lab"
 )
 
 // diagnosed breaks the sample's Service, of which muster has to name the cause, and mends it.
@@ -64,12 +62,9 @@ func (u *user) diagnosed(t *testing.T) {
 	}
 }
 
-// TestStuck follows what muster says about a namespace that is not deleted. While that becomes overdue,
+// stuckNamespace follows what muster says about a namespace that is not deleted. While that becomes overdue,
 // it captures the packets of a pod.
-func TestStuck(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-stuck", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536}}})
-	u.muster(t, "init")
-	u.muster(t, "sample")
+func (u *user) stuckNamespace(t *testing.T) {
 	u.kubectl(t, "apply", "-f", "testdata/stuck.yaml")
 	u.kubectl(t, "delete", "namespace", "left", "--wait=false")
 	t.Run("packets are captured", u.captured)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/e2e/released"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/lab"
 )
@@ -25,6 +26,9 @@ const earlierKubernetes = "1.36.3"
 
 // TestEarlierVersion installs a cluster with an earlier muster and continues with this
 // one. Containers run on, and the Service of the sample answers meanwhile.
+//
+//verify:release
+//verify:uses bundle/modules/kubernetes-1.36
 func TestEarlierVersion(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-earlier", Kubernetes: earlierKubernetes, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}
@@ -50,10 +54,18 @@ func TestEarlierVersion(t *testing.T) {
 	u.reset(t, bare)
 }
 
-// TestReleasedVersion has this muster change, undo, restore and reset what the first release has installed and backed up.
+// TestReleasedVersion has this muster change, undo, restore and reset what each release has installed and backed up.
+//
+//verify:release
 func TestReleasedVersion(t *testing.T) {
+	for _, commit := range released.Commits() {
+		t.Run(commit, func(t *testing.T) { continueRelease(t, commit) })
+	}
+}
+
+func continueRelease(t *testing.T, commit string) {
 	s := newServers(t, lab.Spec{Name: "e2e-released", Machines: lab.Standard(1, 1, 0, 1536)})
-	old := s.earlier(t, "9fac7d36")
+	old := s.earlier(t, commit)
 	old.muster(t, "init")
 	old.muster(t, "sample")
 	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
@@ -111,6 +123,9 @@ func (u *user) earlier(t *testing.T, commit string) *user {
 // sourceOf returns a directory with the source tree of a commit.
 func sourceOf(t *testing.T, commit string) string {
 	t.Helper()
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil && os.Getenv("CI") == "" {
+		t.Skipf("this test builds commit %s: run it in a clone with the whole history", commit)
+	}
 	source := t.TempDir()
 	if out, err := exec.Command("sh", "-c", "git -C ../.. archive "+commit+" | tar -x -C "+source).CombinedOutput(); err != nil {
 		t.Fatalf("unpack commit %s: %v\n%s", commit, err, out)

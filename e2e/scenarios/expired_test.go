@@ -14,6 +14,8 @@ import (
 
 // TestExpired takes the power away from a cluster, and returns it when all certificates of its hosts
 // have expired. Pods start again from the images that arrived shortly before.
+//
+//verify:cores 0
 func TestExpired(t *testing.T) {
 	machines := []string{"cp-1", "w-1"}
 	u := newUser(t, lab.Spec{Name: "e2e-expired", Machines: lab.Standard(1, 1, 0, 1536)})

@@ -18,6 +18,8 @@ import (
 
 // TestGrowAndShrink takes a cluster from one control plane to three and back, replaces
 // the machine that it began with, and removes a worker, while clients use all of it.
+//
+//verify:cores 2
 func TestGrowAndShrink(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-grow", Machines: []lab.Machine{
 		{Name: "cp-1"}, {Name: "cp-2", Spare: true}, {Name: "cp-3", Spare: true}, {Name: "w-1"}, {Name: "w-2", Spare: true},

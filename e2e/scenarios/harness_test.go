@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/e2e/internal/evidence"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -81,6 +82,7 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 		t.Fatalf("boot the lab: %v", err)
 	}
 	t.Cleanup(func() {
+		evidence.Keep(t, l)
 		if t.Failed() && os.Getenv("MUSTER_E2E_KEEP") != "" {
 			t.Logf("lab %s is left up", spec.Name)
 			return

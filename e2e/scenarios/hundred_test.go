@@ -19,6 +19,9 @@ import (
 // TestHundredPods fills one node with pods of both modes. None of their
 // containers is lost when containerd restarts or hangs, nor when it starts while
 // the shim's worker hangs.
+//
+//verify:release
+//verify:cores 2
 func TestHundredPods(t *testing.T) {
 	machines := lab.Standard(1, 1, 0, 1536)
 	machines[1].MemoryMiB = 6144

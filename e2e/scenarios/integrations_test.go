@@ -53,6 +53,8 @@ type integrations struct {
 }
 
 // TestIntegrations installs other projects with their defaults. They survive apply, a reboot and an upgrade.
+//
+//verify:uses bundle/modules/helm bundle/modules/crictl bundle/modules/metrics-server
 func TestIntegrations(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bundle")
 	t.Setenv("MUSTER_BUNDLE", dir)

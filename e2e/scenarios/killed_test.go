@@ -16,6 +16,8 @@ import (
 
 // TestInitKilled kills `muster init` 50 times with SIGKILL at random moments, and starts it again each time. Whenever an
 // install ends, the cluster has to be as after an undisturbed one, and a reset has to leave nothing.
+//
+//verify:release
 func TestInitKilled(t *testing.T) {
 	const kills = 50
 	u := newUser(t, lab.Spec{Name: "e2e-killed", Machines: lab.Standard(1, 1, 0, 1536)})

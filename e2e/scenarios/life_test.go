@@ -24,8 +24,10 @@ import (
 	"github.com/muster-project/muster/lab"
 )
 
-// TestLife is the scenario of `make test`: what must never break, on one cluster of three systems.
+// TestLife is the scenario of `make e2e`: what must never break, on one cluster of three systems.
 // With -inventory it is that of `make certify`.
+//
+//verify:cores 2
 func TestLife(t *testing.T) {
 	var s servers
 	if *ownInventory != "" {

@@ -25,6 +25,8 @@ import (
 const balanced = "10.77.0.200-10.77.0.210, 'fd77::200-fd77::210'"
 
 // TestLoadBalancer connects to a Service from outside of the cluster while its address moves.
+//
+//verify:uses bundle/modules/metallb
 func TestLoadBalancer(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-balancer", DualStack: true, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}

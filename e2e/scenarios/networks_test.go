@@ -59,6 +59,8 @@ func (n otherNetwork) sendImages(t *testing.T, archive, command string, machines
 const importImages = "ctr -n k8s.io images import --local "
 
 // TestCalico installs Calico's manifest with the cluster, beside muster's proxier.
+//
+//verify:cores 2
 func TestCalico(t *testing.T) {
 	n := newOtherNetwork(t, "calico", "cp-1", lab.Machine{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}}, lab.Machine{Name: "w-1"})
 	manifest, err := os.ReadFile(filepath.Join(n.built, "source/manifests/calico-vxlan.yaml"))
@@ -91,6 +93,10 @@ func TestCalico(t *testing.T) {
 
 // TestCilium installs Cilium's chart beside muster's proxier, and then in its place. The agent needs a JIT compiler
 // for eBPF, so the workers are emulated. The control plane is not, and has no pod network.
+//
+//verify:release
+//verify:cores 2
+//verify:uses bundle/modules/helm
 func TestCilium(t *testing.T) {
 	t.Setenv("MUSTER_BUNDLE", filepath.Join(t.TempDir(), "bundle"))
 	n := newOtherNetwork(t, "cilium", "w-2", lab.Machine{Name: "cp-1"}, lab.Machine{Name: "w-1", System: "emulated"}, lab.Machine{Name: "w-2", System: "emulated"})

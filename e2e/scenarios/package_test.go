@@ -31,6 +31,8 @@ import (
 
 // TestPackage installs the deb on a machine without Go. From there it runs the commands of the tutorial, with
 // the bundle from a mirror, and installs patch releases from a server that has the projects' addresses.
+//
+//verify:uses bundle/modules/traefik docs/tutorial.md release
 func TestPackage(t *testing.T) {
 	const operator = "w-3"
 	u := newUser(t, lab.Spec{Name: "e2e-package", Machines: lab.Standard(1, 2, 1, 2048)})
@@ -126,9 +128,12 @@ func (u *user) serveSite(t *testing.T, dir string) string {
 }
 
 // TestGoInstall installs the last commit with `go install`. Without a release, a bundle or a source tree, that muster installs a cluster.
+// It has a mirror of the projects' release files, and neither apt nor a C compiler.
 func TestGoInstall(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-go-install", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}}}})
-	u.script(t, "go-install.sh")
+	mirror := t.TempDir()
+	u.script(t, "publish-upstream.sh", mirror)
+	u.script(t, "go-install.sh", mirror)
 	u.allReady(t, "cp-1")
 	own := strings.Fields(u.muster(t, "version").stdout)[1]
 	if node := u.on(t, "cp-1", templates.BinDir+"/muster-node version"); own == version.Version || node != own {

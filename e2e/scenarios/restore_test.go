@@ -23,6 +23,8 @@ import (
 
 // TestRestore loses the disks of all control planes, and makes the cluster again from one
 // file.
+//
+//verify:cores 2
 func TestRestore(t *testing.T) {
 	const planes = 3
 	u := newUser(t, lab.Spec{Name: "e2e-restore", Machines: lab.Standard(planes, 1, 0, 1536)})

@@ -10,16 +10,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/muster-project/muster/lab"
 )
 
-// TestRolling reboots all hosts by one command, while a client uses a Service with pods on both workers.
-func TestRolling(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-rolling", Machines: lab.Standard(1, 2, 0, 1536)})
-	t.Log(u.muster(t, "init"))
-	u.muster(t, "sample")
-	u.hello(t)
+// rolling reboots all hosts by one command, while a client uses a Service with pods on both workers.
+func (u *user) rolling(t *testing.T) {
 	for _, part := range []struct {
 		name string
 		run  func(t *testing.T)

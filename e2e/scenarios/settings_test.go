@@ -8,8 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/muster-project/muster/lab"
 )
 
 const (
@@ -39,14 +37,9 @@ spec:
 `
 )
 
-// TestSettings adds settings of the kernel and of Kubernetes' programs to a running cluster, uses them in a pod, and
+// changedSettings adds settings of the kernel and of Kubernetes' programs to a running cluster, uses them in a pod, and
 // removes them again.
-func TestSettings(t *testing.T) {
-	roles := []string{"control-plane", "etcd", "worker"}
-	u := newUser(t, lab.Spec{Name: "e2e-settings", Machines: []lab.Machine{{Name: "cp-1", Roles: roles, MemoryMiB: 1536}}})
-	bare := u.states(t, "cp-1")
-	u.muster(t, "init")
-	u.muster(t, "sample")
+func (u *user) changedSettings(t *testing.T) {
 	before := u.effects(t)
 	without := u.file(t)
 	for _, part := range []struct {
@@ -70,7 +63,6 @@ func TestSettings(t *testing.T) {
 			u.hasEffects(t, before)
 			u.applyNothing(t, "cp-1")
 		}},
-		{"reset leaves nothing", func(t *testing.T) { u.reset(t, bare) }},
 	} {
 		if !t.Run(part.name, part.run) {
 			t.FailNow()

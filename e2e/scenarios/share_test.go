@@ -78,6 +78,8 @@ func TestHostsShareTheBundle(t *testing.T) {
 }
 
 // TestTenHosts installs the fewest hosts that share the bundle by default, and are announced in one request.
+//
+//verify:cores 2
 func TestTenHosts(t *testing.T) {
 	machines := lab.Standard(1, 9, 0, 1024)
 	machines[0].MemoryMiB = 2048

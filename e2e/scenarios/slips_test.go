@@ -17,6 +17,8 @@ import (
 
 // TestSlips makes an operator's mistakes, and causes faults that leave all services running. Nothing may be
 // lost, status has to name each fault, and the remedy that it prints has to work.
+//
+//verify:uses bundle/modules/local-path-provisioner
 func TestSlips(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-slips", Machines: lab.Standard(1, 1, 0, 2048)})
 	share := t.TempDir()

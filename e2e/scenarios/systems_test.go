@@ -23,6 +23,8 @@ import (
 )
 
 // TestSystems has each system of the lab as a control plane and as a worker.
+//
+//verify:release
 func TestSystems(t *testing.T) {
 	for _, pair := range []struct {
 		control, worker string

@@ -14,20 +14,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
 	"github.com/muster-project/muster/ui/terminal"
 	"github.com/muster-project/muster/ui/uitest"
 )
 
-// TestUI opens every page of `muster ui` for a cluster of one machine, types into a shell, and opens pages again
+// webPages opens every page of `muster ui` for a cluster of one machine, types into a shell, and opens pages again
 // without an API server and after its return.
-func TestUI(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-ui", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 2048}}})
-	u.muster(t, "init")
-	u.muster(t, "sample")
+func (u *user) webPages(t *testing.T) {
 	u.muster(t, "backup", "create")
 	c := u.ui(t)
-	const of = "cluster=e2e-ui"
+	const of = "cluster=e2e-one"
 	pod := u.kubectl(t, "get", "pods", "-o", "jsonpath={.items[0].metadata.name}")
 	container := of + "&namespace=default&name=" + pod + "&container=" + u.kubectl(t, "get", "pod", pod, "-o", "jsonpath={.spec.containers[0].name}")
 
@@ -36,7 +32,7 @@ func TestUI(t *testing.T) {
 		pages["service"] = c.Open(t, "service?"+of+"&namespace=default&name=hello")
 		pages["log"] = c.Open(t, "log?"+container)
 		for kind, want := range map[string]string{
-			"": "e2e-ui healthy 1 of 1", "overview": "State healthy", "hosts": "cp-1 well Ready passed", "host": "kubelet.service active (running)", "journal": "systemd[1]",
+			"": "e2e-one healthy 1 of 1", "overview": "State healthy", "hosts": "cp-1 well Ready passed", "host": "kubelet.service active (running)", "journal": "systemd[1]",
 			"etcd": "cp-1 healthy leader", "backups": " restorable ", "certificates": "ca.crt valid", "releases": "in use cp-1", "runs": "muster init",
 			"run": "Critical path", "workloads": "coredns kube-system", "pods": pod + " default ready", "pod": "ready 0 Log Shell", "log": "Started HTTP server",
 			"services": "on nodes 30080", "service": "used, weight", "events": "Scheduled", "shell": "",

@@ -29,6 +29,10 @@ import (
 // installs, while clients write to the API and request pages from pods, back by a minor and
 // a patch version, to the former etcd and back, and to new CAs.
 // With MUSTER_TEST_FROM it begins with that version.
+//
+//verify:release
+//verify:cores 2
+//verify:uses bundle/modules/kubernetes-1.35 bundle/modules/kubernetes-1.36 bundle/modules/former
 func TestUpgrade(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-upgrade", Machines: lab.Standard(3, 2, 0, 2048)})
 	var versions []string // the oldest first

@@ -18,6 +18,8 @@ import (
 
 // TestUpgradeFaults interrupts upgrades: by a program that does not start, by the end of muster,
 // and by a node that loses power. The cluster serves, and the next command completes the work.
+//
+//verify:uses bundle/modules/kubernetes-1.36
 func TestUpgradeFaults(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-faults", Machines: lab.Standard(1, 2, 0, 2048)})
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
@@ -86,6 +88,10 @@ func TestUpgradeFaults(t *testing.T) {
 
 // TestUpgradeInterrupted is TestUpgradeFaults for three control planes, whose API servers have
 // two versions meanwhile.
+//
+//verify:release
+//verify:cores 2
+//verify:uses bundle/modules/kubernetes-1.36
 func TestUpgradeInterrupted(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-interrupted", Machines: lab.Standard(3, 2, 0, 2048)})
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version

@@ -24,6 +24,8 @@ spec:
 `
 
 // TestVerticalAutoscaler has a recommendation change running pods, and a new one.
+//
+//verify:uses bundle/modules/metrics-server bundle/modules/vertical-pod-autoscaler
 func TestVerticalAutoscaler(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-vpa", Machines: lab.Standard(1, 1, 0, 2048)})
 	u.muster(t, "addons", "enable", "metrics-server", "vpa")

@@ -10,18 +10,11 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/muster-project/muster/lab"
 )
 
-// TestWorkerFails reboots a worker and then takes its power away, while clients use a
+// workerFails reboots a worker and then takes its power away, while clients use a
 // Service with pods on both workers.
-func TestWorkerFails(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-worker", Machines: lab.Standard(1, 2, 0, 1536)})
-	u.edit(t, "\nhosts:\n", "\npodEvictionTimeout: 1m\nhosts:\n")
-	t.Log(u.muster(t, "init"))
-	u.muster(t, "sample")
-	u.hello(t)
+func (u *user) workerFails(t *testing.T) {
 	for _, part := range []struct {
 		name string
 		run  func(t *testing.T)
@@ -53,7 +46,11 @@ func (u *user) rebootUnderLoad(t *testing.T) {
 	if failed != "" {
 		t.Error(failed)
 	}
-	// Both pods may be on w-1 now. Of two that start, one goes to w-2.
+	u.spreadSample(t)
+}
+
+// spreadSample restarts the pods of the sample, which may both be on one worker. Of two that start, each worker gets one.
+func (u *user) spreadSample(t *testing.T) {
 	u.kubectl(t, "scale", "deployment/hello", "--replicas=0")
 	u.kubectl(t, "wait", "--for=delete", "pod", "-l", "app=hello", "--timeout=2m")
 	u.kubectl(t, "scale", "deployment/hello", "--replicas=2")

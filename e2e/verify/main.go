@@ -1,47 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command verify runs the tests on virtual machines one after the other, and writes a table of
-// their results. A test that fails is run once more, and the table names it if it passes then.
+// Command verify runs those tests on virtual machines that have not passed with the present code, and writes
+// their results to a page. A test that fails is run once more, and the page names it if it passes then.
+//
+// Directives in the comment of a test function describe it:
+//
+//	//verify:cores 2         it needs two cores. The default is 1, and 0 is for a test that mostly sleeps
+//	//verify:release         it runs only with -release, or if -run selects it
+//	//verify:uses PATH...    it depends on these files and directories, and tests that do not name them do not
 package main
 
 import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
-	"os/signal"
-	"path/filepath"
 	"regexp"
-	"syscall"
+	"runtime"
+	"slices"
+
+	"github.com/muster-project/muster/e2e/program"
 )
 
-func main() {
-	pattern := flag.String("run", "", "regular expression for the names of the tests")
-	dir := flag.String("out", "bin/verify", "directory for the results and logs of each commit")
-	resume := flag.Bool("continue", false, "keep the results that this commit has, and run the other tests")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, *pattern, *dir, *resume)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "verify:", err)
-		os.Exit(1)
+func main() { os.Exit(program.Main("verify", run)) }
+
+func run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	v := verifier{run: goTest, out: out}
+	flags := flag.NewFlagSet("verify", flag.ContinueOnError)
+	flags.SetOutput(errOut)
+	pattern := flags.String("run", "", "regular expression for the names of the tests")
+	release := flags.Bool("release", false, "also run the tier for releases")
+	since := flags.String("since", "", "run only the tests that the changes since this `commit` can affect")
+	dry := flags.Bool("n", false, "list the tests that would run")
+	flags.StringVar(&v.dir, "out", "bin/verify", "`directory` for the logs")
+	flags.StringVar(&v.page, "page", "docs/scenarios.md", "`file` with the results")
+	flags.BoolVar(&v.resume, "continue", false, "leave out the tests that have passed with the same inputs")
+	flags.IntVar(&v.cores, "cores", runtime.NumCPU(), "`number` of cores to use")
+	if err := flags.Parse(args); err != nil {
+		return err
 	}
+	all, err := list(ctx, ".")
+	if err != nil {
+		return err
+	}
+	tests, err := choose(all, *pattern, *release)
+	if err == nil && *since != "" {
+		tests, err = affected(ctx, tests, *since)
+	}
+	if err != nil {
+		return err
+	}
+	v.all, v.commit = all, describeTree(ctx)
+	if *dry {
+		return v.printPending(tests)
+	}
+	v.relist = func() ([]test, error) { return list(ctx, ".") }
+	return v.verify(ctx, tests)
 }
 
-func run(ctx context.Context, pattern, dir string, resume bool) error {
+func choose(all []test, pattern string, release bool) ([]test, error) {
 	selected, err := regexp.Compile(pattern)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	commit, err := describeTree(ctx)
-	if err != nil {
-		return err
+	tests := slices.DeleteFunc(slices.Clone(all), func(t test) bool {
+		return !selected.MatchString(t.name) || t.release && !release && pattern == ""
+	})
+	if len(tests) == 0 {
+		return nil, fmt.Errorf("no test matches %q: docs/scenarios.md lists them", pattern)
 	}
-	tests, err := list(ctx, selected)
-	if err != nil {
-		return err
-	}
-	v := verifier{commit: commit, dir: filepath.Join(dir, commit), resume: resume, run: goTest, out: os.Stdout}
-	return v.verify(ctx, tests)
+	return tests, nil
 }

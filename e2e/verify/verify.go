@@ -3,18 +3,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 )
 
 // outcome is how a test has ended. The zero value is that of a test that has not.
@@ -28,71 +31,128 @@ const (
 )
 
 type result struct {
-	Outcome outcome
-	Took    time.Duration // of the last attempt
+	outcome     outcome
+	minutes     int // of the last attempt
+	commit, key string
 }
 
-// verifier runs tests, and keeps their results and logs in a directory.
+// verifier runs tests. It keeps their results in a page, and their logs in a directory.
 type verifier struct {
-	commit, dir string
-	resume      bool
-	run         func(context.Context, test, io.Writer) error
-	out         io.Writer
+	commit, dir, page string
+	resume            bool
+	cores             int
+	all               []test                 // the rows of the page
+	relist            func() ([]test, error) // returns them with their present keys
+	run               func(ctx context.Context, t test, dir string, log io.Writer) error
+	out               io.Writer
+
+	mu      sync.Mutex // for results and the page
+	results map[string]result
 }
 
-// verify returns an error unless all tests have passed.
-func (v verifier) verify(ctx context.Context, tests []test) error {
-	results, err := v.load()
-	if err != nil {
+// pending returns the tests to run, in their order: those that need several cores, those that sleep, and then the
+// others, the longest first.
+func (v *verifier) pending(tests []test) []test {
+	tests = slices.DeleteFunc(slices.Clone(tests), func(t test) bool {
+		r := v.results[t.name]
+		return v.resume && r.key == t.key && (r.outcome == passed || r.outcome == flaky)
+	})
+	slices.SortStableFunc(tests, func(a, b test) int {
+		return cmp.Or(max(b.cores, 1)-max(a.cores, 1), a.cores-b.cores, v.results[b.name].minutes-v.results[a.name].minutes)
+	})
+	return tests
+}
+
+func (v *verifier) printPending(tests []test) error {
+	if err := v.load(); err != nil {
 		return err
 	}
-	for i, t := range tests {
-		if _, has := results[t.name]; has && v.resume {
-			continue
-		}
-		delete(results, t.name)
-		fmt.Fprintf(v.out, "%s (%d of %d): %s\n", t.name, i+1, len(tests), v.log(t, 1))
-		r, err := v.twice(ctx, t)
-		if err != nil {
-			return errors.Join(err, v.save(tests, results))
-		}
-		results[t.name] = r
-		if err := v.save(tests, results); err != nil {
-			return err
-		}
-	}
-	summary, ok := summarize(tests, results)
-	fmt.Fprintf(v.out, "\n%s\n%s", v.table(tests, results), summary)
-	if !ok {
-		return fmt.Errorf("not all tests have passed: the logs are in %s", v.dir)
+	for _, t := range v.pending(tests) {
+		fmt.Fprintln(v.out, t.name)
 	}
 	return nil
 }
 
-func (v verifier) twice(ctx context.Context, t test) (result, error) {
+// verify returns an error unless all tests have passed.
+func (v *verifier) verify(ctx context.Context, tests []test) error {
+	if err := errors.Join(v.load(), os.MkdirAll(v.dir, 0o755)); err != nil {
+		return err
+	}
+	pending := v.pending(tests)
+	fmt.Fprintf(v.out, "%d of %d tests have to run; the logs are in %s\n", len(pending), len(tests), v.dir)
+	if err := errors.Join(v.runAll(ctx, pending), v.save()); err != nil {
+		return err
+	}
+	summary, ok := summarize(tests, v.results)
+	fmt.Fprint(v.out, summary)
+	if !ok {
+		return fmt.Errorf("not all tests have passed: their logs and the hosts' journals are in %s", v.dir)
+	}
+	return nil
+}
+
+// runAll starts each test when its cores are free. One that sleeps waits for a core, and does not keep it.
+func (v *verifier) runAll(ctx context.Context, tests []test) error {
+	cores := max(v.cores, 1)
+	free := semaphore.NewWeighted(int64(cores))
+	running, ctx := errgroup.WithContext(ctx)
+	for _, t := range tests {
+		held := int64(min(t.cores, cores))
+		if err := free.Acquire(ctx, max(held, 1)); err != nil {
+			return cmp.Or(running.Wait(), err)
+		}
+		if held == 0 {
+			free.Release(1)
+		}
+		running.Go(func() error {
+			defer free.Release(held)
+			r, err := v.twice(ctx, t)
+			if err != nil {
+				return err
+			}
+			return v.record(t, r)
+		})
+	}
+	return running.Wait()
+}
+
+func (v *verifier) record(t test, r result) error {
+	// Tests build from the work tree, so an edit during the run leaves it unknown what they ran on.
+	if now, err := v.relist(); err != nil || !slices.ContainsFunc(now, t.same) {
+		r.commit, r.key = strings.TrimSuffix(r.commit, "+")+"+", ""
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.results[t.name] = r
+	fmt.Fprintf(v.out, "%s: %s, %d min\n", t.name, r.outcome, r.minutes)
+	return v.save()
+}
+
+func (v *verifier) twice(ctx context.Context, t test) (result, error) {
+	fmt.Fprintf(v.out, "%s: started\n", t.name)
 	r, err := v.attempt(ctx, t, 1)
-	if err != nil || r.Outcome != failed {
+	if err != nil || r.outcome != failed {
 		return r, err
 	}
-	if r, err = v.attempt(ctx, t, 2); r.Outcome == passed {
-		r.Outcome = flaky
+	if r, err = v.attempt(ctx, t, 2); r.outcome == passed {
+		r.outcome = flaky
 	}
 	return r, err
 }
 
-func (v verifier) log(t test, attempt int) string {
-	return filepath.Join(v.dir, fmt.Sprintf("%s.%d.log", t.name, attempt))
-}
-
 // attempt runs a test once, and prints its log if it fails. The error is not the test's.
-func (v verifier) attempt(ctx context.Context, t test, number int) (result, error) {
-	log, err := os.Create(v.log(t, number))
+func (v *verifier) attempt(ctx context.Context, t test, number int) (result, error) {
+	dir, err := filepath.Abs(filepath.Join(v.dir, fmt.Sprintf("%s.%s.%d", t.name, t.key, number)))
+	if err != nil {
+		return result{}, err
+	}
+	log, err := os.Create(dir + ".log")
 	if err != nil {
 		return result{}, err
 	}
 	start := time.Now()
-	failure := v.run(ctx, t, log)
-	r := result{passed, time.Since(start).Round(time.Second)}
+	failure := v.run(ctx, t, dir, log)
+	r := result{passed, int(math.Ceil(time.Since(start).Minutes())), v.commit, t.key}
 	text, err := os.ReadFile(log.Name())
 	if err = errors.Join(err, log.Close()); err != nil {
 		return result{}, err
@@ -101,63 +161,19 @@ func (v verifier) attempt(ctx context.Context, t test, number int) (result, erro
 	case ctx.Err() != nil:
 		return result{}, fmt.Errorf("interrupted in %s, whose machines still run: `make verify` continues with it, `muster lab down --all` removes them", t.name)
 	case failure != nil:
-		r.Outcome = failed
+		r.outcome = failed
 		fmt.Fprintf(v.out, "%s", text)
 	case !strings.Contains(string(text), "--- PASS: "+t.name+" "):
-		r.Outcome = skipped
+		r.outcome = skipped
 	}
 	return r, nil
-}
-
-const resultsFile = "results.json"
-
-func (v verifier) load() (map[string]result, error) {
-	results := map[string]result{}
-	path := filepath.Join(v.dir, resultsFile)
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return results, os.MkdirAll(v.dir, 0o755)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &results)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w: delete it to start again", path, err)
-	}
-	return results, nil
-}
-
-func (v verifier) save(tests []test, results map[string]result) error {
-	data, err := json.MarshalIndent(results, "", "  ")
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		atomicfile.Write(filepath.Join(v.dir, resultsFile), 0o644, data),
-		atomicfile.Write(filepath.Join(v.dir, "results.md"), 0o644, []byte(v.table(tests, results))),
-	)
-}
-
-// table returns the results in Markdown.
-func (v verifier) table(tests []test, results map[string]result) string {
-	var out strings.Builder
-	const row = "| %-26s | %-21s | %8s |\n"
-	fmt.Fprintf(&out, "Commit %s\n\n"+row+"|%s|%s|%s:|\n", v.commit, "test", "result", "time", strings.Repeat("-", 28), strings.Repeat("-", 23), strings.Repeat("-", 9))
-	for _, t := range tests {
-		if r, has := results[t.name]; has {
-			fmt.Fprintf(&out, row, t.name, r.Outcome, r.Took)
-		} else {
-			fmt.Fprintf(&out, row, t.name, "not run", "")
-		}
-	}
-	return out.String()
 }
 
 // summarize counts the results, and names the tests that have not passed at once.
 func summarize(tests []test, results map[string]result) (text string, ok bool) {
 	names := map[outcome][]string{}
 	for _, t := range tests {
-		o := results[t.name].Outcome
+		o := results[t.name].outcome
 		names[o] = append(names[o], t.name)
 	}
 	good := len(names[passed]) + len(names[flaky])

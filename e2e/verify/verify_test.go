@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // script has the endings of the attempts of each test: PASS, FAIL, SKIP, or STOP for an interruption.
@@ -21,7 +23,7 @@ func (s script) verify(t *testing.T, dir string, resume bool, names ...string) (
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var printed strings.Builder
-	v := verifier{commit: "abc123", dir: dir, resume: resume, out: &printed, run: func(_ context.Context, one test, log io.Writer) error {
+	v := verifier{commit: "abc123", dir: dir, page: filepath.Join(dir, "results.md"), resume: resume, out: &printed, run: func(_ context.Context, one test, _ string, log io.Writer) error {
 		ending := s[one.name][0]
 		s[one.name], ran = s[one.name][1:], append(ran, one.name)
 		fmt.Fprintf(log, "--- %s: %s (1.00s)\n", ending, one.name)
@@ -35,8 +37,10 @@ func (s script) verify(t *testing.T, dir string, resume bool, names ...string) (
 	}}
 	var tests []test
 	for _, name := range names {
-		tests = append(tests, test{name: name})
+		name, key, _ := strings.Cut(name, "@")
+		tests = append(tests, test{name: name, cores: 1, key: "k" + key})
 	}
+	v.all, v.relist = tests, func() ([]test, error) { return tests, nil }
 	err = v.verify(ctx, tests)
 	return printed.String(), ran, err
 }
@@ -66,7 +70,7 @@ func TestContinuesAfterAnInterruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	table, err := os.ReadFile(filepath.Join(dir, "results.md"))
-	if err != nil || !strings.Contains(string(table), "Commit abc123") || strings.Count(string(table), "not run") != 2 {
+	if err != nil || !strings.Contains(string(table), "| TestA | change | 1 | passed | 1 | abc123 | k |") || strings.Count(string(table), "not run") != 2 {
 		t.Errorf("%v\n%s", err, table)
 	}
 	if out, ran, err := s.verify(t, dir, true, names...); err != nil || !slices.Equal(ran, names[1:]) || !strings.HasSuffix(out, "3 passed, 0 failed\n") {
@@ -75,4 +79,38 @@ func TestContinuesAfterAnInterruption(t *testing.T) {
 	if _, ran, _ := s.verify(t, dir, false, "TestA"); len(ran) != 1 {
 		t.Error("without -continue an earlier result was taken")
 	}
+}
+
+func TestRunsWhatChangedOrFailed(t *testing.T) {
+	dir, s := t.TempDir(), script{"TestA": {"PASS"}, "TestB": {"PASS", "PASS"}, "TestC": {"FAIL", "FAIL", "PASS"}}
+	if _, _, err := s.verify(t, dir, true, "TestA@1", "TestB@1", "TestC@1"); err == nil {
+		t.Error("a failure was not reported")
+	}
+	if _, ran, err := s.verify(t, dir, true, "TestA@1", "TestB@2", "TestC@1"); err != nil || !slices.Equal(ran, []string{"TestB", "TestC"}) {
+		t.Errorf("ran %v, error %v", ran, err)
+	}
+}
+
+func TestSharesTheCores(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		tests := []test{{name: "A", cores: 1, key: "k"}, {name: "B", cores: 1}, {name: "C", cores: 1}, {name: "Sleeps"}, {name: "Wide", cores: 4}}
+		starts, begun := map[string]time.Duration{"Wide": 0, "Sleeps": time.Hour, "A": time.Hour, "B": time.Hour, "C": 2 * time.Hour}, time.Now()
+		v := verifier{commit: "abc", dir: dir, page: dir + "/page", cores: 2, out: io.Discard}
+		v.relist = func() ([]test, error) { return tests[1:], nil }
+		v.run = func(_ context.Context, one test, _ string, log io.Writer) error {
+			if got := time.Since(begun); got != starts[one.name] {
+				t.Errorf("%s starts after %s, want %s", one.name, got, starts[one.name])
+			}
+			time.Sleep(time.Hour)
+			_, err := fmt.Fprintf(log, "--- PASS: %s ", one.name)
+			return err
+		}
+		if err := v.verify(t.Context(), tests); err != nil {
+			t.Fatal(err)
+		}
+		if r := v.results["A"]; r.key != "" || r.commit != "abc+" {
+			t.Errorf("a test whose inputs changed during the run has %+v", r)
+		}
+	})
 }

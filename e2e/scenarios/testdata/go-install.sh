@@ -1,4 +1,4 @@
-# Replaces muster by one from `go install`, and runs it outside of the source tree.
+# Replaces muster by one from `go install`, and runs it outside of the source tree: MIRROR.
 git init -q --bare --initial-branch main "$WORK/repository"
 git push -q "$WORK/repository" HEAD:refs/heads/main
 commit=$(git rev-parse HEAD)
@@ -7,7 +7,9 @@ export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://$WORK/repository.insteadOf
 cd "$WORK"
 GOBIN=$WORK go install -trimpath "github.com/muster-project/muster/cmd/muster@$commit"
 
-# The cache has no bundle, but the finished artifacts of other projects.
-mkdir -p cache/muster/bundle
-cp -r --symbolic-link "${XDG_CACHE_HOME:-$HOME/.cache}/muster/bundle/artifacts" cache/muster/bundle
-MUSTER_BUNDLE= XDG_CACHE_HOME=$WORK/cache XDG_CONFIG_HOME=$WORK/config KUBECONFIG=$WORK/kubeconfig ./muster init --file muster.yaml
+mkdir path
+ln -s "$(command -v go)" "$(command -v git)" path
+export MUSTER_MIRROR=$1 MUSTER_BUNDLE= XDG_CACHE_HOME=$WORK/cache XDG_CONFIG_HOME=$WORK/config KUBECONFIG=$WORK/kubeconfig
+PATH=$WORK/path ./muster init --file muster.yaml
+./muster sample --file muster.yaml
+[ "$(./muster bundle list | grep -c 'release of')" = 8 ]
