@@ -5,7 +5,6 @@ package agent_test
 import (
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/internal/netnstest"
 )
 
@@ -105,9 +105,7 @@ func TestLinux(t *testing.T) {
 
 // A path where nothing is mounted is as wanted already.
 func TestLinuxUnmountOfNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("unmounting needs root")
-	}
+	needtest.Root(t)
 	dir := t.TempDir()
 	for _, path := range []string{dir, dir + "/gone"} {
 		if err := (agent.Linux{}).Unmount(path); err != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -26,9 +27,7 @@ func isolated(t *testing.T) bool {
 	if os.Getenv(inside) == t.Name() {
 		return true
 	}
-	if os.Getuid() != 0 {
-		t.Skip("only root mounts")
-	}
+	needtest.Root(t)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inside+"="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}

@@ -24,13 +24,14 @@ import (
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/proxier/kerneltest"
 	"github.com/muster-project/muster/templates"
 )
 
 // TestMain gives the tests a network of their own where it can.
 func TestMain(m *testing.M) {
-	if os.Geteuid() != 0 {
+	if !needtest.IsRoot() {
 		os.Exit(m.Run())
 	}
 	os.Exit(kerneltest.Main(m, nil))
@@ -39,9 +40,7 @@ func TestMain(m *testing.M) {
 // alone skips a test that changes the network if it is the machine's.
 func alone(t *testing.T) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("a network namespace needs root")
-	}
+	needtest.Root(t)
 	kerneltest.Shell(t, "ip link set lo up")
 }
 
@@ -73,7 +72,7 @@ func (c *cluster) configure(config templates.Balancer) {
 
 func (c *cluster) run(inherited []*os.File) *running {
 	c.Helper()
-	if os.Geteuid() == 0 {
+	if needtest.IsRoot() {
 		kerneltest.Shell(c, "ip link set lo up")
 	}
 	b := &balancer.Balancer{

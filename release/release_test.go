@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/release"
 )
 
@@ -27,6 +28,7 @@ func run(t *testing.T, dir, name string, args ...string) {
 // newRelease creates and signs a release as the Makefile does.
 func newRelease(t *testing.T) (dir string, keys []string) {
 	t.Helper()
+	needtest.Program(t, "ssh-keygen")
 	dir, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
 	run(t, dir, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "test", "-f", key)
 	for _, name := range []string{"muster-linux-amd64", "muster-linux-arm64"} {

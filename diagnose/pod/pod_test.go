@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/cri/critest"
 	"github.com/muster-project/muster/diagnose/pod"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/plan/step/steptest"
 )
 
@@ -84,9 +85,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make network namespaces")
-	}
+	needtest.Root(t)
 	w := &world{World: steptest.New(t), plugins: t.TempDir()}
 	self, err := os.Executable()
 	if err != nil {

@@ -17,15 +17,14 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/diagnose/pod"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/plan/step/steptest"
 )
 
 // running is a host with a pod of one process, which has a network of its own with a loopback.
 func running(t *testing.T) *steptest.World {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make network namespaces")
-	}
+	needtest.Root(t)
 	child := exec.CommandContext(t.Context(), "sleep", "60")
 	child.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	if err := child.Start(); err != nil {

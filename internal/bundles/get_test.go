@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/bundle/bundletest"
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/version"
 )
 
@@ -64,6 +65,7 @@ func publish(t *testing.T, release string) (dir string, _ *Getter, _ Finder) {
 	for _, name := range packedNames("1.37.3") {
 		must(t, releaseBundle(t, t.TempDir(), release).Pack(t.Context(), filepath.Join(dir, name)))
 	}
+	needtest.Program(t, "ssh-keygen")
 	key := shell(t, dir, "sha256sum * >SHA256SUMS; ssh-keygen -qt ed25519 -N '' -f key; ssh-keygen -qY sign -n muster-release -f key SHA256SUMS; cat key.pub")
 	g := &Getter{Keys: []string{key}, Note: func(string) {}}
 	return dir, g, Finder{Kubernetes: "1.37.3", Get: func(v string) error { return g.Get(t.Context(), v) }}

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
-	"strconv"
 	"syscall"
 	"unsafe"
 )
@@ -57,7 +55,7 @@ func CheckLab(d Driver, memoryMiB int) error {
 	if runtime.GOARCH != "amd64" {
 		errs = append(errs, fmt.Errorf("the lab needs an x86-64 processor, and this one is %s: use another computer, or your own machines (docs/tutorial.md)", runtime.GOARCH))
 	}
-	errs = append(errs, checkPrivileges(), checkTun())
+	errs = append(errs, CheckPrivileges(), checkTun())
 	if d == UML {
 		errs = append(errs, checkSharedMemory(SharedMemory, memoryMiB))
 	}
@@ -68,35 +66,13 @@ func CheckLab(d Driver, memoryMiB int) error {
 	return errors.Join(errs...)
 }
 
-func checkPrivileges() error {
-	if os.Geteuid() != 0 {
-		return fmt.Errorf("a lab needs root, to make network namespaces and devices: %w: run it with sudo", syscall.EPERM)
-	}
-	status, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		return fmt.Errorf("read the capabilities: %w: mount /proc", err)
-	}
-	return checkCapabilities(string(status))
-}
-
-// checkCapabilities reads the text of /proc/self/status.
-func checkCapabilities(status string) error {
-	const needed = 1<<12 | 1<<21 // CAP_NET_ADMIN and CAP_SYS_ADMIN in linux/capability.h
-	if m := regexp.MustCompile(`CapEff:\s*(\w+)`).FindStringSubmatch(status); m != nil {
-		if effective, err := strconv.ParseUint(m[1], 16, 64); err == nil && effective&needed == needed {
-			return nil
-		}
-	}
-	return errors.New("root lacks CAP_SYS_ADMIN or CAP_NET_ADMIN, which the lab's network needs: start the container with --privileged")
-}
-
 func checkTun() error {
 	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
 	switch {
 	case err == nil:
 		return tun.Close()
 	case errors.Is(err, os.ErrPermission) && os.Geteuid() != 0:
-		return nil // checkPrivileges has the remedy
+		return nil // CheckPrivileges has the remedy
 	}
 	return fmt.Errorf("the machines need tap devices: %w: run `modprobe tun`, or start the container with --device /dev/net/tun", err)
 }

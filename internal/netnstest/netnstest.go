@@ -4,20 +4,19 @@
 package netnstest
 
 import (
-	"os"
 	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 // Run runs f in a network namespace of its own, which ends with f's thread: the
 // machine's network is neither read nor changed. f must not end the test.
 func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("a network namespace needs root")
-	}
+	needtest.Root(t)
 	done := make(chan error, 1)
 	go func() {
 		defer close(done)

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"runtime"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 // In runs f in a network namespace. f starts no goroutine that uses the network, as that would be
@@ -34,9 +35,7 @@ func In(ns netns.NsHandle, f func() error) error {
 // New returns a new network namespace, which exists until the test ends.
 func New(t testing.TB) netns.NsHandle {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	needtest.Root(t)
 	var ns netns.NsHandle
 	done := make(chan error)
 	go func() {

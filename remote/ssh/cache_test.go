@@ -4,20 +4,18 @@ package ssh
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/inventory"
 )
 
 // TestCachedRoutesAreThoseOfOpenSSH compares the route to each host with the one that ssh returns for it alone.
 func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Fatalf("%v: `make tools` installs it", err)
-	}
+	needtest.Program(t, "ssh")
 	hosts := []string{"a-1", "a-2", "b-1", "10.0.0.1", "10.0.0.2"}
 	for _, c := range []struct {
 		config, included string
@@ -68,10 +66,7 @@ func TestCachedRoutesAreThoseOfOpenSSH(t *testing.T) {
 }
 
 func TestSystemsConfigurationIsNotPartOfTheLastBlock(t *testing.T) {
-	program, err := exec.LookPath("ssh")
-	if err != nil {
-		t.Fatalf("%v: `make tools` installs it", err)
-	}
+	program := needtest.Program(t, "ssh")
 	c := client{program: program, text: withSystem([]byte("Host other\n User git"), []byte("ProxyJump gate\n"))}
 	if got, err := c.ask(t.Context(), inventory.SSH{Host: "w-1"}); err != nil || got.get("proxyjump") != "gate" || got.get("user") != "root" {
 		t.Errorf("%v, %v", got, err)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 // These tests use the cgroups of this machine, whichever version it has.
@@ -25,7 +27,7 @@ import (
 func hosts(t *testing.T) map[string]*layout {
 	t.Helper()
 	h, err := thisHost()
-	if err != nil || os.Getuid() != 0 {
+	if err != nil || !needtest.IsRoot() {
 		t.Skip("needs root and cgroups: ", err)
 	}
 	if h.unified != "" {
@@ -239,7 +241,7 @@ func TestOf(t *testing.T) {
 
 func BenchmarkStatsHere(b *testing.B) {
 	h, err := thisHost()
-	if err != nil || os.Getuid() != 0 {
+	if err != nil || !needtest.IsRoot() {
 		b.Skip("needs root and cgroups: ", err)
 	}
 	g := h.newGroup(b)

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/shim/api"
 )
 
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 		return // who held this process (userNamespace) was killed
 	}
 	const inside = "MUSTER_TEST_MOUNTS"
-	if os.Getuid() != 0 || os.Getenv(inside) != "" {
+	if !needtest.IsRoot() || os.Getenv(inside) != "" {
 		os.Exit(m.Run())
 	}
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
@@ -44,9 +45,7 @@ func TestMain(m *testing.M) {
 // folder makes a folder that has files with their own names in them.
 func folder(t testing.TB, files ...string) string {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("only root mounts")
-	}
+	needtest.Root(t)
 	dir := t.TempDir()
 	for _, name := range files {
 		if err := os.MkdirAll(filepath.Dir(dir+"/"+name), 0o755); err != nil {

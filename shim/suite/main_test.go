@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/shim/api"
 	"github.com/muster-project/muster/shim/shimtest"
 )
@@ -30,9 +31,7 @@ func modes(t *testing.T, test func(*testing.T, *shimtest.Containerd)) {
 
 func newContainerd(t *testing.T, mode string) *shimtest.Containerd {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("needs root")
-	}
+	needtest.Root(t)
 	c := must[*shimtest.Containerd](t)(shimtest.New(programs.Shim))
 	t.Cleanup(func() { c.Close() })
 	runtime := os.Getenv("MUSTER_TEST_RUNTIME")

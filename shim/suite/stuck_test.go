@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/shim/api"
 	"github.com/muster-project/muster/shim/shimtest"
 )
@@ -21,6 +22,7 @@ import (
 // be killed, until heal is called.
 func hungDisk(t *testing.T) (dir string, heal func()) {
 	t.Helper()
+	needtest.Program(t, "mke2fs")
 	dir = must[string](t)(os.MkdirTemp("", "hung"))
 	image := dir + ".img"
 	ok(t, os.WriteFile(image, nil, 0o600))

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 // generator writes one random inventory in both formats. It consists of many small ones, as Ansible is slow to start.
@@ -98,13 +100,13 @@ func must(t *testing.T, err error) {
 // listed returns the hosts as Ansible reads them.
 func listed(t *testing.T, path string) map[string]Host {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "ansible-inventory", "--list", "-i", path)
+	cmd := exec.CommandContext(t.Context(), needtest.Program(t, "ansible-inventory"), "--list", "-i", path)
 	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "LC_ALL=C.UTF-8", "ANSIBLE_INVENTORY_UNPARSED_FAILED=true")
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%v (make unit installs ansible-core)\n%s", err, &stderr)
+		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	var list map[string]struct {
 		Hosts, Children []string
