@@ -76,8 +76,8 @@ func TestResetLeavesOthersAlone(t *testing.T) {
 		h := newHost(t)
 		h.Write("/var/lib/etcd/member/snap/db", 0o600, "another cluster's")
 		h.Write("/run/flannel/subnet.env", 0o644, "FLANNEL_NETWORK=10.42.0.0/16\n")
-		h.Write("/sys/fs/cgroup/kubepods.slice/cgroup.kill", 0o200, "")
-		h.Write("/sys/fs/cgroup/system.slice/containerd.service/cgroup.kill", 0o200, "")
+		h.Write("/sys/fs/cgroup/kubepods.slice/cgroup.kill", 0o600, "")
+		h.Write("/sys/fs/cgroup/system.slice/containerd.service/cgroup.kill", 0o600, "")
 		h.kernel.links = append(h.kernel.links, "cni0")
 		h.kernel.routes = []netip.Prefix{netip.MustParsePrefix("10.42.1.0/24")}
 		h.tables = []string{"ip cni_hostport"}

@@ -63,9 +63,6 @@ func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, err
 // write writes a bundle with the artifacts of the recipes and those of keep, which it calls under the bundle's lock.
 func (b builder) write(ctx context.Context, recipes []recipe, keep func() ([]bundle.Artifact, error)) (*bundle.Bundle, error) {
 	o := b.options
-	if info, err := os.Stat(o.Out); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file: name a directory with --out, and write that to a file with `muster bundle pack`", o.Out)
-	}
 	unlock, err := b.cache.lock(ctx, lockName(o.Out), func() {
 		o.Progress(Event{Stage: Waiting, Reason: "another process builds the bundle " + o.Out})
 	})

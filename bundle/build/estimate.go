@@ -11,7 +11,7 @@ import (
 
 // compileSeconds is the processor time of artifacts that are built in their order from an empty
 // cache (Xeon, 2.0 GHz). Others of the groups core and test take little, as they share packages with these.
-var compileSeconds = map[string]int{"kubernetes": 900, "containerd": 90, "coredns": 40, "runc": 40, "cni-plugins": 40, "agnhost": 40, "muster-etcd": 40}
+var compileSeconds = map[string]int{"kubernetes": 1300, "containerd": 140, "coredns": 70, "runc": 50, "cni-plugins": 60, "agnhost": 40, "muster-etcd": 60}
 
 // usualTime is how long a recipe takes on an otherwise idle computer.
 func (r recipe) usualTime() time.Duration {

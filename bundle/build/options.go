@@ -132,6 +132,9 @@ func (o Options) withDefaults() (Options, error) {
 		}
 		o.Out = out
 	}
+	if info, err := os.Stat(o.Out); err == nil && !info.IsDir() {
+		return o, fmt.Errorf("%s is a file: name a directory with --out, and write that to a file with `muster bundle pack`", o.Out)
+	}
 	if len(o.Groups) == 0 {
 		o.Groups = []string{bundle.Core, bundle.Test}
 	}

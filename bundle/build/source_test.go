@@ -6,10 +6,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 // The source of a tag has each file of bundle/modules, which the archive of muster's module lacks.
 func TestDownloadSource(t *testing.T) {
+	needtest.Program(t, "git")
 	repository, y := t.TempDir(), newYard(t)
 	run := func(script string, args ...string) {
 		t.Helper()

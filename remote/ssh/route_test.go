@@ -16,6 +16,7 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
@@ -120,6 +121,7 @@ func TestBastionThatDies(t *testing.T) {
 // TestClientConfiguration fills in from ~/.ssh/config what the inventory leaves
 // open, and nothing else.
 func TestClientConfiguration(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, nil)
 	outer, inner, _ := f.chain(t)
 	config := fmt.Sprintf(`
@@ -174,6 +176,7 @@ Host *
 }
 
 func TestClientConfigurationWithErrors(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, nil)
 	f.config(t, "Host m1\n\tPort many\n")
 	err := f.try(t, inventory.Host{SSH: inventory.SSH{Host: "m1"}}, f.options())
@@ -194,6 +197,7 @@ func (f *fixture) config(t *testing.T, text string) {
 // TestConditionsOfTheConfiguration has what OpenSSH alone can judge, and what
 // does not concern the host.
 func TestConditionsOfTheConfiguration(t *testing.T) {
+	needtest.Program(t, "ssh")
 	path := fakeSudo(t, "exit 1")
 	f := newFixture(t, func(c *sshtest.Config) { c.Exec = sshtest.Shell(path) })
 	reach := fmt.Sprintf("HostName 127.0.0.1\n\tPort %d\n\tIdentityFile ~/key\n", f.server.Port())
@@ -228,6 +232,7 @@ func TestConditionsOfTheConfiguration(t *testing.T) {
 
 // TestInventoryOverridesBastion: "bastion: none" is an answer too.
 func TestInventoryOverridesBastion(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, nil)
 	h := f.host()
 	h.SSH.Direct = true
@@ -243,6 +248,7 @@ func TestInventoryOverridesBastion(t *testing.T) {
 }
 
 func TestProxyCommand(t *testing.T) {
+	needtest.Program(t, "ssh")
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("no bash on this machine, whose redirections stand for a ProxyCommand")
@@ -268,6 +274,7 @@ func TestProxyCommand(t *testing.T) {
 
 // TestFilesOfTheConfiguration: known hosts and agents are where it says.
 func TestFilesOfTheConfiguration(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, nil)
 	line := sshtest.KnownHosts(f.server)
 	_, key, _ := strings.Cut(line, " ")
@@ -301,6 +308,7 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 }
 
 func TestAlgorithmsOfTheConfiguration(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, func(c *sshtest.Config) { c.Ciphers = []string{xssh.InsecureCipherTripleDESCBC} })
 	if err := f.try(t, f.host(), f.options()); err == nil {
 		t.Fatal("took an old cipher unasked")
@@ -332,6 +340,7 @@ func TestWithoutOpenSSHsClient(t *testing.T) {
 
 // TestConnectTimeout logs in to a slow server, for which Options.Timeout is too short.
 func TestConnectTimeout(t *testing.T) {
+	needtest.Program(t, "ssh")
 	f := newFixture(t, nil)
 	f.server.Break(sshtest.Faults{Delay: 20 * time.Millisecond})
 	o := f.options()

@@ -255,6 +255,7 @@ func BenchmarkStatsHere(b *testing.B) {
 
 // The machine's other options stay, and it ends as it began.
 func TestFavorDynmods(t *testing.T) {
+	needtest.Root(t)
 	read := func() []string {
 		info, err := os.Open("/proc/self/mountinfo")
 		if err != nil {

@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/internal/needtest"
 )
 
 func TestCloseRemovesNothingThatIsMounted(t *testing.T) {
+	needtest.Root(t)
 	c, err := New("none")
 	if err != nil {
 		t.Fatal(err)

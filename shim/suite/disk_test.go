@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/shim/api"
 	"github.com/muster-project/muster/shim/shimtest"
 )
@@ -44,6 +45,7 @@ func (neverEnding) Read(p []byte) (int, error) { return len(p), nil }
 // With a full disk nothing begins, and is told why. What runs goes on, ends and
 // can be removed.
 func TestDiskIsFull(t *testing.T) {
+	needtest.Root(t)
 	smallDisk(t)
 	modes(t, func(t *testing.T, c *shimtest.Containerd) {
 		one := running(t, c, shimtest.Spec{ID: "one", Args: forever})

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-project/muster/internal/needtest"
 	"github.com/muster-project/muster/shim/api"
 	"github.com/muster-project/muster/shim/shimtest"
 )
@@ -143,6 +144,7 @@ func TestOutputEndsWithTheProcess(t *testing.T) {
 // Lines are lost when the disk of a log is full. The container goes on, and
 // writes again when there is room.
 func TestLogOnAFullDisk(t *testing.T) {
+	needtest.Root(t)
 	smallDisk(t)
 	modes(t, func(t *testing.T, c *shimtest.Containerd) {
 		log, first, second := filepath.Join(c.Dir, "log"), filepath.Join("/dev/shm", filepath.Base(c.Dir)+"-1"), filepath.Join("/dev/shm", filepath.Base(c.Dir)+"-2")
