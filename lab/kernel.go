@@ -132,9 +132,9 @@ func (b kernelBuild) compile(ctx context.Context, tree string) error {
 	if err := runTold(ctx, b.say, tree, "configure", "sh", "-c", configure); err != nil {
 		return err
 	}
-	lines := 2100
+	lines := 2300
 	if b.small {
-		lines = 1200
+		lines = 1570
 	}
 	return runCounted(ctx, b.say, tree, "compile", lines, "make", "ARCH=um", "-j"+strconv.Itoa(runtime.NumCPU()), kernelFile, "modules")
 }

@@ -159,6 +159,9 @@ func (s system) kernelArguments() []string {
 	} else {
 		args = append(args, "lsm="+s.lsm)
 	}
+	if s.qemu && s.lsm == "" { // Debian's kernel enables it by default
+		args = append(args, "apparmor=0")
+	}
 	if s.isDefault() { // tests of the proxier and of other installers load no modules
 		args = append(args, "modules_load=br_netfilter,ip_vs,nf_tables,vxlan")
 	}
