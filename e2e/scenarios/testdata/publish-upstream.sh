@@ -26,7 +26,7 @@ publish opencontainers/runc runc.amd64 runc.sha256sum <bin/runc
 v=$(version cni-plugins)
 tar -c -C plugins . | gzip -1 | publish containernetworking/plugins "cni-plugins-linux-amd64-v$v.tgz"{,.sha256}
 v=$(version coredns) # the only layer of the image is an archive of the program
-tar -xOf bin/coredns.tar --wildcards '*.tar.gz' | gzip -1 | publish coredns/coredns "coredns_${v}_linux_amd64.tgz"{,.sha256}
+tar -xOf bin/coredns.tar --wildcards '*.tar' | gzip -1 | publish coredns/coredns "coredns_${v}_linux_amd64.tgz"{,.sha256}
 
 v=$(version flannel)
 tar -c -C bin flanneld | gzip -1 | publish flannel-io/flannel "flannel-v$v-linux-amd64.tar.gz" "$PWD/sum"
