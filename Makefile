@@ -93,12 +93,12 @@ apidiff: ## the importable packages have all that those of the releases have; pa
 # the versions of the main module.
 .PHONY: oracle
 oracle: ## the proxier against kube-proxy's tests, configuration against the API server's and containerd's code
-	cd proxier/oracle && $(COMPILE) test -vet=off -mod=mod ./...
-	cd templates/oracle && $(COMPILE) test -vet=off -mod=mod ./...
-	cd bundle/modules/containerd && $(COMPILE) test -vet=off .
-	cd bundle/modules/distribution && $(COMPILE) test -vet=off .
-	cd bundle/modules/cert-manager && $(COMPILE) test -vet=off .
-	for m in bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
+	cd proxier/oracle && $(COMPILE) test -mod=mod ./...
+	cd templates/oracle && $(COMPILE) test -mod=mod ./...
+	cd bundle/modules/containerd && $(COMPILE) test .
+	cd bundle/modules/distribution && $(COMPILE) test .
+	cd bundle/modules/cert-manager && $(COMPILE) test .
+	for m in bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
 
 # Prometheus takes minutes to compile.
 .PHONY: monitoring
