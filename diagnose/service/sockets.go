@@ -48,6 +48,10 @@ func Processes(h *host.Host, uids []string) map[string]string {
 		if err != nil || !strings.Contains(string(text), "kubepods") {
 			continue
 		}
+		// A zombie is still in its cgroup, and has no namespaces.
+		if status, _ := os.ReadFile(filepath.Dir(path) + "/status"); strings.Contains(string(status), "\nState:\tZ") {
+			continue
+		}
 		group := strings.ReplaceAll(string(text), "_", "-")
 		for _, uid := range uids {
 			if found[uid] == "" && strings.Contains(group, "pod"+uid) {

@@ -95,7 +95,7 @@ func (u *user) captured(t *testing.T) {
 	}
 	defer file.Close()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(u.dir, "muster"), "capture", p.name)
-	cmd.Env, cmd.Stdout = u.env, file
+	cmd.Env, cmd.Stdout, cmd.Stderr = u.env, file, os.Stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
