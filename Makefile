@@ -244,7 +244,7 @@ reproducible: tools ## build the release twice, in two directories, and compare 
 
 .PHONY: outdated
 outdated: ## newer releases and known vulnerabilities of what is pinned; go doc ./bundle/build says how to raise it
-	@$(GO) run ./internal/outdated
+	@$(GO) run ./cmd/internal/outdated
 
 .PHONY: lint
 lint: commit-$(RELEASED) $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than the first release
@@ -259,11 +259,11 @@ $(GOLANGCI):
 $(BIN)/muster: has-go
 	$(COMPILE) build -o $@ ./cmd/muster
 
-# Checks this computer, and installs packages. internal/prerequisites has the groups.
+# Checks this computer, and installs packages. cmd/internal/prerequisites has the groups.
 NEEDS = lab bundle
 .PHONY: tools
 tools: has-go
-	@$(COMPILE) build -o $(BIN)/prerequisites ./internal/prerequisites
+	@$(COMPILE) build -o $(BIN)/prerequisites ./cmd/internal/prerequisites
 	@$(BIN)/prerequisites $(NEEDS)
 
 .PHONY: has-go

@@ -10,7 +10,7 @@ trap 'rm -rf "$work"' EXIT
 
 # A fixed time, so that the packages depend on the sources only.
 export VERSION=$2 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-1767225600} TZ=UTC CGO_ENABLED=0
-MUSTER_INVENTORY= ${GO:-go} run -trimpath ./internal/cli/manual "$work"
+MUSTER_INVENTORY= ${GO:-go} run -trimpath ./cmd/internal/cli/manual "$work"
 cd "$work"
 gzip -9 --no-name ./*.1
 install -m 644 "$source/LICENSE" .

@@ -18,7 +18,7 @@
 //
 //  1. In bundle/modules/NAME run `go get MODULE@VERSION && go mod tidy`, and change the version in catalogue.go.
 //  2. Read its release notes for removed flags and new formats, and check the list below.
-//  3. `go test ./internal/outdated ./bundle/build` names the documents with the former version, and the modules
+//  3. `go test ./cmd/internal/outdated ./bundle/build` names the documents with the former version, and the modules
 //     that have to follow so that their dependencies are compiled once.
 //  4. Run `muster bundle build --only NAME` and `make e2e`; for crictl, helm and k9s, `make clients`.
 //

@@ -8,7 +8,7 @@ package main
 import (
 	"os"
 
-	"github.com/muster-project/muster/internal/shimcmd"
+	"github.com/muster-project/muster/cmd/internal/shimcmd"
 )
 
 func main() { os.Exit(shimcmd.Main()) }

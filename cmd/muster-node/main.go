@@ -10,7 +10,7 @@ package main
 import (
 	"os"
 
-	"github.com/muster-project/muster/internal/nodecmd"
+	"github.com/muster-project/muster/cmd/internal/nodecmd"
 )
 
 func main() { os.Exit(nodecmd.Main()) }

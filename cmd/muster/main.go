@@ -7,7 +7,7 @@ package main
 import (
 	"os"
 
-	"github.com/muster-project/muster/internal/cli"
+	"github.com/muster-project/muster/cmd/internal/cli"
 )
 
 func main() { os.Exit(cli.Main()) }

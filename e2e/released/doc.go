@@ -4,7 +4,7 @@
 // files that the commit of its name wrote, on a cluster in the lab whose keys were thrown away. The state of the
 // shim is from its TestUpgrade. They are never changed.
 //
-// A new release is added to Commits, and gets such samples, a list of its commands in internal/cli/testdata/released,
+// A new release is added to Commits, and gets such samples, a list of its commands in cmd/internal/cli/testdata/released,
 // and the baselines that `go test ./internal/rules -run Released -record TREE` writes.
 package released
 

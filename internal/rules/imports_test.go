@@ -20,17 +20,16 @@ var layers = [][]string{
 	{"internal"},
 	{"backup", "kubernetes", "addons/catalogue"},
 	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "upgrade/apiuse"},
-	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/shimcmd", "internal/cmdline", "internal/inventoryfile", "deploy", "release"},
+	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/inventoryfile", "deploy", "release"},
 	{"bundle/build", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
-	{"diagnose", "internal/bundles", "internal/prerequisites", "services", "plan/history"},
+	{"diagnose", "internal/bundles", "services", "plan/history"},
 	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
-	{"phases", "internal/nodecmd"},
+	{"phases"},
 	{"pool", "upgrade"},
 	{"cluster", "operator"},
 	{"fleet"},
 	{"ui"},
-	{"internal/cli"},
 	{"cmd"},
 	{"e2e"},
 }
@@ -53,13 +52,13 @@ func within(pkg, folder string) bool { return pkg == folder || strings.HasPrefix
 
 // goPackage is what `go list` says of a package.
 type goPackage struct {
-	ImportPath                         string
+	ImportPath, Name                   string
 	Imports, TestImports, XTestImports []string
 }
 
 func list(t *testing.T, args ...string) []goPackage {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-e", "-json=ImportPath,Imports,TestImports,XTestImports"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-e", "-json=ImportPath,Name,Imports,TestImports,XTestImports"}, args...)...)
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
@@ -103,6 +102,16 @@ func TestImportsGoOneWay(t *testing.T) {
 			if other != folder && below >= layer {
 				t.Errorf("%s imports %s, which does not lie below it", from, to)
 			}
+		}
+	}
+}
+
+func TestInternalHasOnlyLibraries(t *testing.T) {
+	workflows, _ := layerOf("plan")
+	for _, p := range list(t, "./internal/...") {
+		layer, _ := layerOf(strings.TrimPrefix(p.ImportPath, module))
+		if p.Name == "main" || layer >= workflows {
+			t.Errorf("%s is a command or depends on workflows: move it below cmd/internal", p.ImportPath)
 		}
 	}
 }
@@ -164,7 +173,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"go.etcd.io/etcd":                        {"etcd"},
 		"k8s.io/client-go":                       {"proxier/daemon", "e2e"},
 		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},
-		"github.com/spf13/cobra":                 {"internal/cli", "etcd/daemon"},
+		"github.com/spf13/cobra":                 {"cmd/internal/cli", "etcd/daemon"},
 		"github.com/minio/minio-go":              {"backup/target"},
 		"github.com/pkg/sftp":                    {"backup/target"},
 		"golang.org/x/vuln":                      {"internal/vulnerability"},

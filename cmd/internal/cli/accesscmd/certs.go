@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package accesscmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/agent/renewal"
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/templates"
+)
+
+// NewCertsCommand returns the command certs.
+func NewCertsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "certs", Short: "Show the certificates of hosts, and replace the CAs"}
+	console.AddGroup(cmd, console.Changing, newRotateCACommand())
+	console.AddGroup(cmd, console.Reading, newCertsStatusCommand())
+	return cmd
+}
+
+// CertsReport is what `muster certs status -o json` prints.
+type CertsReport struct {
+	Schema  string                     `json:"schema"`
+	Cluster string                     `json:"cluster"`
+	Hosts   []cluster.HostCertificates `json:"hosts"`
+	// Rotation is how far a replacement of the CAs is; it is missing without one, and if only
+	// some hosts were asked.
+	Rotation *cluster.RotationStatus `json:"rotation,omitempty"`
+}
+
+type certsStatusOptions struct{ session.Flags }
+
+func newCertsStatusCommand() *cobra.Command {
+	var o certsStatusOptions
+	cmd := &cobra.Command{
+		Use: "status [HOST...]", Short: "Show all certificates, and whether they are renewed",
+		Example: "muster certs status",
+		Long: "Show each certificate of each host: the CA that signed it, its names, and how long it is still valid.\n" +
+			"Hosts renew their certificates themselves. A ! marks those that should have been renewed by now, and CAs\n" +
+			"that have to be replaced within a year. The exit code is 0 if there are none and 1 if there are some.\n\n" +
+			"While the CAs are replaced, the last lines show how far that is.",
+		RunE: o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *certsStatusOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	hosts, err := c.Hosts(args)
+	if err != nil {
+		return err
+	}
+	all := c.Certificates(ctx, hosts)
+	var rotation *cluster.RotationStatus
+	if len(args) == 0 {
+		rotation = cluster.RotationOf(all)
+	}
+	now := time.Now()
+	if o.Output.Structured() {
+		err = console.Encode(c.Out, o.Output, CertsReport{"muster/certificates/v1", c.Inventory.Cluster, all, rotation})
+	} else {
+		err = errors.Join(printCertificates(c.Out, all, now), printRotation(c.Out, rotation))
+	}
+	if err != nil {
+		return err
+	}
+	return NotRenewed(all, now)
+}
+
+func printRotation(out io.Writer, r *cluster.RotationStatus) error {
+	if r == nil {
+		return nil
+	}
+	_, err := io.WriteString(out, "\n"+prose.Wrap("", r.String()))
+	return err
+}
+
+// NotRenewed returns an error if a host has certificates that are late, or did not list
+// them.
+func NotRenewed(all []cluster.HostCertificates, now time.Time) error {
+	var late, unknown []string
+	for _, h := range all {
+		if h.Problem != "" {
+			unknown = append(unknown, h.Host)
+		}
+		if len(h.Late(now)) > 0 {
+			late = append(late, h.Host)
+		}
+	}
+	switch {
+	case len(late) > 0:
+		return fmt.Errorf("certificates on %s were not renewed: `muster status` shows why", strings.Join(late, ", "))
+	case len(unknown) > 0:
+		return fmt.Errorf("the certificates on %s are not known", strings.Join(unknown, ", "))
+	}
+	return nil
+}
+
+// printCertificates prints two lines for each certificate, the second with its names.
+func printCertificates(out io.Writer, all []cluster.HostCertificates, now time.Time) error {
+	rows, names := [][4]string{{"HOST", "CERTIFICATE", "CA", "LEFT"}}, []string{""}
+	var below strings.Builder
+	for _, h := range all {
+		for _, c := range h.Certificates {
+			left := LeftText(c.Until.Sub(now))
+			if c.Late(now) {
+				left += " !"
+			}
+			rows, names = append(rows, [4]string{h.Host, CertificateName(c), c.CA, left}), append(names, strings.Join(c.Names, " "))
+		}
+		below.WriteString(certificateProblems(h))
+	}
+	var widths [4]int
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], len(cell))
+		}
+	}
+	for i, row := range rows {
+		line := fmt.Sprintf("%-*s   %-*s   %-*s   %s\n", widths[0], row[0], widths[1], row[1], widths[2], row[2], row[3])
+		if names[i] != "" {
+			line += prose.Wrap(strings.Repeat(" ", widths[0]+5), names[i])
+		}
+		if _, err := io.WriteString(out, line); err != nil {
+			return err
+		}
+	}
+	_, err := io.WriteString(out, below.String())
+	return err
+}
+
+// certificateProblems returns why certificates of a host are not known or not renewed.
+func certificateProblems(h cluster.HostCertificates) string {
+	text := ""
+	if h.Problem != "" {
+		text = "\n" + prose.Wrap("", h.Host+": "+h.Problem)
+	}
+	if h.Last == nil || len(h.Last.Errors) == 0 {
+		return text
+	}
+	text += "\n" + prose.Wrap("", fmt.Sprintf("%s: errors of the last renewal, at %s UTC:", h.Host, h.Last.Time.UTC().Format(time.DateTime)))
+	for _, line := range h.Last.Errors {
+		text += prose.Wrap("    ", line)
+	}
+	return text
+}
+
+// CertificateName is the path of a certificate below the PKI directory, or what the
+// kubelet uses it for.
+func CertificateName(c renewal.Certificate) string {
+	if c.Keeper == renewal.Kubelet {
+		return strings.TrimSuffix(path.Base(c.Path), "-current.pem")
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(c.Path, templates.PKIDir+"/"), ".crt")
+}
+
+// LeftText is a time in days, or in less for the last two.
+func LeftText(left time.Duration) string {
+	switch {
+	case left <= 0:
+		return "EXPIRED"
+	case left < 2*time.Hour:
+		return prose.Plural(int(left.Minutes()), "minute")
+	case left < 48*time.Hour:
+		return prose.Plural(int(left.Hours()), "hour")
+	}
+	return prose.Plural(int(left.Hours()/24), "day")
+}

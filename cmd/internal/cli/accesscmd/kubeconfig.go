@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package accesscmd has the commands for logins, certificates and the key of Secrets.
+package accesscmd
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/kubeconfig"
+)
+
+type kubeconfigOptions struct {
+	session.Flags
+	kube   cluster.Kubeconfig
+	person loginFlags
+	print  bool
+}
+
+// NewKubeconfigCommand returns the command kubeconfig.
+func NewKubeconfigCommand() *cobra.Command {
+	var o kubeconfigOptions
+	cmd := &cobra.Command{
+		Use:     "kubeconfig",
+		Short:   "Add the cluster to your kubeconfig, or log in other people",
+		Example: "muster kubeconfig --use\nmuster kubeconfig --user dev --group team --for 24h > dev.yaml",
+		Long: "Makes a key here, has its certificate signed on a control plane, and adds the\n" +
+			"cluster to your kubeconfig, with all rights. An entry of another cluster is never overwritten.\n\n" +
+			"With --user it prints a kubeconfig for a person, who has the rights that you give to the name " +
+			"and its groups; with --kubeconfig it adds the login to that file.",
+		Args:    cobra.NoArgs,
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.person.check(cmd, o.kube) },
+		RunE:    o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	session.AddKubeconfig(cmd, &o.kube)
+	o.person.add(cmd)
+	cmd.Flags().BoolVar(&o.print, "print", false, "print a file with this cluster alone, and change none")
+	return cmd
+}
+
+func (o *kubeconfigOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	if o.person.oidc && c.Inventory.API.OIDC.Issuer == "" {
+		return errNoProvider
+	}
+	switch _, err := c.Running(ctx); {
+	case err != nil:
+		return err
+	case o.person.user != "":
+		return logInPerson(ctx, c, o.kube, o.person)
+	case o.person.oidc:
+		return logInByOIDC(ctx, c, o.kube)
+	case !o.print:
+		return c.LogIn(ctx, o.kube)
+	}
+	entry, err := c.Credentials(ctx, "", cmp.Or(o.kube.Context, c.Inventory.Cluster))
+	if err != nil {
+		return err
+	}
+	return printEntry(c, entry)
+}
+
+func printEntry(c *session.Session, e kubeconfig.Entry) error {
+	data, err := kubeconfig.Render(e)
+	if err != nil {
+		return err
+	}
+	_, err = c.Out.Write(data)
+	return err
+}

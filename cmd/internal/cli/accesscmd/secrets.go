@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package accesscmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+)
+
+// NewSecretsCommand returns the command secrets.
+func NewSecretsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "secrets", Short: "Show and change the key that encrypts Secrets in etcd"}
+	console.AddGroup(cmd, console.Changing, newSecretsRotateCommand())
+	console.AddGroup(cmd, console.Reading, newSecretsStatusCommand())
+	return cmd
+}
+
+type secretsStatusOptions struct{ session.Flags }
+
+func newSecretsStatusCommand() *cobra.Command {
+	var o secretsStatusOptions
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show which keys the API servers use", Args: cobra.NoArgs,
+		Example: "muster cluster secrets status",
+		RunE:    o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *secretsStatusOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	have, err := c.Running(ctx)
+	if err != nil {
+		return err
+	}
+	keys := c.Keys(ctx, have)
+	if o.Output.Structured() {
+		return console.Encode(c.Out, o.Output, struct {
+			Schema string `json:"schema"`
+			cluster.KeyStatus
+		}{"muster/secrets/v1", keys})
+	}
+	return printKeys(c.Out, keys)
+}
+
+func printKeys(out io.Writer, keys cluster.KeyStatus) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "HOST\tKEYS\tIN USE")
+	for _, k := range keys.ControlPlanes {
+		used := "not yet"
+		switch {
+		case k.Error != "":
+			used = "unknown: " + k.Error
+		case k.Loaded:
+			used = "yes"
+		}
+		names := strings.Join(k.Keys, ", ")
+		if names == "" {
+			names = "none"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", k.Host, names, used)
+	}
+	return errors.Join(table.Flush(), console.PrintLines(out, []string{"", keys.String()}))
+}
+
+type secretsRotateOptions struct{ session.Flags }
+
+func newSecretsRotateCommand() *cobra.Command {
+	var o secretsRotateOptions
+	cmd := &cobra.Command{
+		Use:     "rotate",
+		Short:   "Encrypt all Secrets with a new key",
+		Example: "muster cluster secrets rotate",
+		Long: "Creates a key, waits until every API server can read with it, encrypts with it, writes all Secrets again, and removes the former key. " +
+			"No service restarts. It takes about two minutes, as API servers read their keys every minute.\n\n" +
+			"After an interruption the same command continues. Every control plane has to answer.",
+		Args: cobra.NoArgs,
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	o.AddDryRun(cmd)
+	return cmd
+}
+
+func (o *secretsRotateOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	err := c.Report(c.RotateKeys(ctx))
+	if err == nil && !o.DryRun {
+		fmt.Fprintln(c.Err, "All Secrets are encrypted with the new key.")
+	}
+	return err
+}

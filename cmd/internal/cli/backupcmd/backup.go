@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package backupcmd has the commands for backups, restores and a second site.
+package backupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/prose"
+)
+
+// NewBackupCommand returns the command backup.
+func NewBackupCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "backup", Short: "List, create and download backups of the cluster",
+		Long: "Every control plane creates backups by itself (`backup:` in the inventory). Each one has the database, the CA keys and the inventory, is " +
+			"encrypted, and is restored on the spot to test it. `muster restore` makes a cluster of one.",
+	}
+	console.AddGroup(cmd, console.Changing, newBackupCreateCommand())
+	console.AddGroup(cmd, console.Reading, NewBackupListCommand("list"), newBackupDownloadCommand())
+	return cmd
+}
+
+type backupListOptions struct{ session.Flags }
+
+// NewBackupListCommand is also `muster etcd snapshots`.
+func NewBackupListCommand(name string) *cobra.Command {
+	var o backupListOptions
+	cmd := &cobra.Command{
+		Use: name, Short: "List the backups, and whether each can be restored", Args: cobra.NoArgs,
+		Example: "muster backup list",
+		RunE:    o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *backupListOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	all, unreadable, failed := c.Backups(ctx)
+	for _, problem := range unreadable {
+		c.Notef("%s", problem)
+	}
+	var err error
+	if o.Output.Structured() {
+		err = console.Encode(c.Out, o.Output, struct {
+			Schema  string           `json:"schema"`
+			Backups []cluster.Backup `json:"backups"`
+		}{"muster/backups/v1", append([]cluster.Backup{}, all...)})
+	} else if len(all) > 0 || failed == nil {
+		err = printBackups(c.Out, all, time.Now())
+	}
+	return errors.Join(err, failed)
+}
+
+// printBackups prints the backups of all control planes. Their names end with the host that
+// has them.
+func printBackups(out io.Writer, all []cluster.Backup, now time.Time) error {
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(out, "There is no backup yet: `muster backup create` creates one.")
+		return err
+	}
+	t := console.NewTable(out)
+	t.AppendHeader(table.Row{"BACKUP", "AGE", "DATABASE", "REVISION", "RESTORABLE"})
+	var below strings.Builder
+	for _, b := range all {
+		name, restorable := strings.TrimSuffix(b.Backup.Name, ".backup"), "yes"
+		if !b.Restorable {
+			restorable = "NO"
+			below.WriteString("\n" + prose.Wrap("", name+": "+b.Problem))
+		}
+		t.AppendRow(table.Row{name, prose.Ago(now.Sub(b.Created)), atomicfile.Size(b.Backup.Size), b.Revision, restorable})
+	}
+	t.Render()
+	_, err := io.WriteString(out, below.String())
+	return err
+}
+
+type backupCreateOptions struct {
+	session.Flags
+	to       string
+	keyFiles []string
+}
+
+func newBackupCreateCommand() *cobra.Command {
+	var o backupCreateOptions
+	cmd := &cobra.Command{
+		Use: "create", Short: "Create and test a backup now", Args: cobra.NoArgs,
+		Example: "muster backup create --to backups/",
+		RunE:    o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	session.AddKeys(cmd, &o.keyFiles)
+	cmd.Flags().StringVar(&o.to, "to", "", "directory to download it to")
+	return cmd
+}
+
+func (o *backupCreateOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	keys, err := session.ReadKeys(ctx, o.keyFiles)
+	if err != nil {
+		return err
+	}
+	made, err := c.CreateBackup(ctx)
+	if made.Backup.Name == "" {
+		return err
+	}
+	tested := ""
+	if made.Restorable {
+		tested = ", restored and opened to test it"
+	}
+	c.Say("%s on %s: revision %d, %s%s", made.Backup.Name, made.On, made.Revision, atomicfile.Size(made.Backup.Size), tested)
+	if o.to == "" || !made.Restorable {
+		c.Warn(made.KeyWarning(keys))
+		return err
+	}
+	return errors.Join(err, download(ctx, c, made, o.to, keys))
+}
+
+type backupDownloadOptions struct {
+	session.Flags
+	to       string
+	keyFiles []string
+}
+
+func newBackupDownloadCommand() *cobra.Command {
+	var o backupDownloadOptions
+	cmd := &cobra.Command{
+		Use: "download [BACKUP]", Short: "Download a backup, or the newest one that can be restored", Args: cobra.MaximumNArgs(1),
+		Example:           "muster backup download --to backups/",
+		ValidArgsFunction: o.complete,
+		RunE:              o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	session.AddKeys(cmd, &o.keyFiles)
+	cmd.Flags().StringVar(&o.to, "to", ".", "directory to download it to")
+	return cmd
+}
+
+func (o *backupDownloadOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	keys, err := session.ReadKeys(ctx, o.keyFiles)
+	if err != nil {
+		return err
+	}
+	all, _, failed := c.Backups(ctx)
+	for _, b := range all {
+		named := len(args) > 0 && strings.TrimSuffix(args[0], ".backup") == strings.TrimSuffix(b.Backup.Name, ".backup")
+		if named || len(args) == 0 && b.Restorable {
+			return download(ctx, c, b, o.to, keys)
+		}
+	}
+	if len(args) > 0 {
+		return errors.Join(fmt.Errorf("no control plane has a backup %s: `muster backup list` lists them", args[0]), failed)
+	}
+	return errors.Join(errors.New("no control plane has a backup that can be restored: `muster backup create` creates one"), failed)
+}
+
+// complete lists the backups of the control planes that answer soon. It asks for no password.
+func (o *backupDownloadOptions) complete(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+	if c, err := cluster.Open(o.File, cluster.Options{Guest: true, Need: cluster.NeedNothing}); err == nil {
+		defer c.Close()
+		all, _, _ := c.Backups(ctx)
+		for _, b := range all {
+			names = append(names, strings.TrimSuffix(b.Backup.Name, ".backup"))
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+// download saves a backup in a directory.
+func download(ctx context.Context, c *session.Session, b cluster.Backup, dir string, keys []age.Identity) error {
+	saved, err := c.SaveBackup(ctx, b, dir, keys)
+	if err != nil {
+		return err
+	}
+	if saved.Untested == "" {
+		fmt.Fprintln(c.Err, "The file was decrypted on this computer to test it.")
+	} else {
+		c.Warn(cmp.Or(b.KeyWarning(keys), "the backup cannot be restored from here: "+saved.Untested))
+	}
+	return c.Resultf("%s: `muster restore %s` makes a cluster of it", saved.Path, cmdline.Quote(saved.Path))
+}
+
+// requireKeys is session.ReadKeys for a command that needs one.
+func requireKeys(ctx context.Context, paths []string) ([]age.Identity, error) {
+	if len(paths) == 0 {
+		return cluster.DefaultKeys()
+	}
+	return session.ReadKeys(ctx, paths)
+}

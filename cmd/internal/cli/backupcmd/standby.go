@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+)
+
+// NewStandbyCommand returns the command standby.
+func NewStandbyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "standby", Short: "Manage a second site, and fail over to it",
+		Long: "The hosts of a second site have an inventory file of their own, which names that of the first one (`standby: {primary: muster.yaml}`). They " +
+			"fetch the backups of the cluster, and have its programs and images. Nothing runs there until `failover` or `switchover`.\n\n" +
+			"docs/operations/second-site.md has every step, and the way back.",
+		SuggestFor: []string{"dr", "replica", "site"},
+	}
+	console.AddGroup(cmd, console.Changing, newStandbySetupCommand(), newFailoverCommand(), newSwitchoverCommand())
+	console.AddGroup(cmd, console.Reading, newStandbyStatusCommand(), newStandbyTestCommand())
+	return cmd
+}
+
+type standbySetupOptions struct{ session.Flags }
+
+func newStandbySetupCommand() *cobra.Command {
+	var o standbySetupOptions
+	cmd := &cobra.Command{
+		Use: "setup", Short: "Prepare the hosts of the second site", Args: cobra.NoArgs,
+		Example: "muster cluster standby setup -f second.yaml",
+		Long: "Checks the hosts as `init` does, uploads the programs and images, and has the future control planes fetch the backups of the cluster every 15 minutes. " +
+			"On the control planes of the first site it adds their SSH keys, which can read the encrypted backups and nothing else.\n\n" +
+			"Run it again when a control plane of either site is new, and after an upgrade: write the new version into the file of this site before.",
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.Add(cmd)
+	session.AddIgnore(cmd, &o.Ignore)
+	return cmd
+}
+
+func (o *standbySetupOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	if err := c.Report(c.SetUpStandby(ctx, o.Ignore...)); err != nil {
+		return err
+	}
+	return printStandby(ctx, c, "text")
+}
+
+type standbyStatusOptions struct{ session.Flags }
+
+func newStandbyStatusCommand() *cobra.Command {
+	var o standbyStatusOptions
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show how old the newest backup at the second site is", Args: cobra.NoArgs,
+		Example: "muster cluster standby status -f second.yaml",
+		Long: "Shows the newest backup that each future control plane has, when one was restored there for a test, the free space, and whether the programs and " +
+			"images of this bundle are there. The exit code is 0 if the second site can continue the cluster now, and 1 if not.",
+		RunE: o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *standbyStatusOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	if err := c.Validate(cluster.Standby{}); err != nil {
+		return err
+	}
+	return printStandby(ctx, c, o.Output)
+}
+
+// standbyStatus is what `muster standby status -o json` prints.
+type standbyStatus struct {
+	Schema  string `json:"schema"`
+	Cluster string `json:"cluster"`
+	// Ready reports whether the second site can continue the cluster now.
+	Ready bool `json:"ready"`
+	// Created is when the newest backup there was made, and AgeSeconds its age.
+	Created    *time.Time `json:"created,omitempty"`
+	AgeSeconds float64    `json:"ageSeconds,omitempty"`
+	// Staged reports whether all programs and images are there.
+	Staged   bool             `json:"staged"`
+	Problems []string         `json:"problems"`
+	Hosts    []cluster.Copies `json:"hosts"`
+}
+
+func printStandby(ctx context.Context, c *session.Session, output console.Format) error {
+	hosts, _ := c.Copies(ctx) // each host has its own problem
+	missing := c.Missing(ctx)
+	st := judgeStandby(c.Inventory, c.File, hosts, missing, time.Now())
+	var err error
+	if output.Structured() {
+		err = console.Encode(c.Out, output, st)
+	} else {
+		err = printStandbyText(c.Out, st, time.Now())
+	}
+	if err == nil && !st.Ready {
+		return fmt.Errorf("the second site of cluster %s is not ready", c.Inventory.Cluster)
+	}
+	return err
+}
+
+// judgeStandby returns the state of a second site, whose inventory is in file. missing says
+// which programs and images are not there.
+func judgeStandby(inv inventory.Inventory, file string, hosts []cluster.Copies, missing []string, now time.Time) standbyStatus {
+	name := inv.Cluster
+	st := standbyStatus{Schema: "muster/standby-status/v1", Cluster: name, Staged: len(missing) == 0, Problems: append([]string{}, missing...), Hosts: hosts}
+	if b := cluster.Newest(hosts); b != nil {
+		st.Created, st.AgeSeconds = &b.Created, now.Sub(b.Created).Round(time.Second).Seconds()
+		if cluster.LaterMinor(b.Kubernetes, inv.Kubernetes) {
+			st.Problems = append(st.Problems, fmt.Sprintf("the newest copy is of Kubernetes %s, and %s has %s, which cannot read it: write `kubernetes: %[1]s` there, and run `muster standby setup -f %[2]s`",
+				b.Kubernetes, file, inv.Kubernetes))
+		}
+	}
+	for _, h := range hosts {
+		if h.Joined {
+			st.Problems = append(st.Problems, fmt.Sprintf("%s: it is part of cluster %s, which runs at this site: `muster status` shows how it is", h.Host, name))
+			continue
+		}
+		if h.Problem != "" {
+			st.Problems = append(st.Problems, h.Host+": "+h.Problem)
+			continue
+		}
+		for _, problem := range h.Problems(now) {
+			st.Problems = append(st.Problems, h.Host+": "+problem)
+		}
+	}
+	st.Ready = len(st.Problems) == 0
+	return st
+}
+
+func printStandbyText(out io.Writer, st standbyStatus, now time.Time) error {
+	first := "The second site has no backup of cluster " + st.Cluster + "."
+	if st.Created != nil {
+		first = fmt.Sprintf("The second site has cluster %s as of %s, %s ago.", st.Cluster, st.Created.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(now.Sub(*st.Created)))
+	}
+	if _, err := fmt.Fprint(out, prose.Wrap("", first), "\n"); err != nil {
+		return err
+	}
+	t := console.NewTable(out)
+	t.AppendHeader(table.Row{"HOST", "NEWEST", "COPIES", "RESTORED HERE", "FREE"})
+	for _, h := range st.Hosts {
+		row := table.Row{h.Host, "none", len(h.Backups), "never", atomicfile.Size(h.FreeBytes)}
+		if e := h.Newest(); e != nil {
+			row[1] = prose.AgoWithMinutes(now.Sub(e.Created)) + " old"
+		}
+		if test := h.LastTest; test != nil && test.Problem != "" {
+			row[3] = "FAILED"
+		} else if test != nil {
+			row[3] = prose.Ago(now.Sub(test.Time)) + " ago"
+		}
+		if h.Problem != "" || h.Joined {
+			row = table.Row{h.Host, "-", "-", "-", "-"}
+		}
+		t.AppendRow(row)
+	}
+	t.Render()
+	below := "\n"
+	if st.Staged {
+		below += "All programs and images are there.\n"
+	}
+	for _, problem := range st.Problems {
+		below += prose.Wrap("", problem)
+	}
+	_, err := io.WriteString(out, below)
+	return err
+}
+
+type standbyTestOptions struct {
+	session.Flags
+	keys []string
+}
+
+func newStandbyTestCommand() *cobra.Command {
+	var o standbyTestOptions
+	cmd := &cobra.Command{
+		Use: "test", Short: "Restore the newest backup for a test at the second site", Args: cobra.NoArgs,
+		Example: "muster cluster standby test -f second.yaml",
+		Long: "Has each future control plane open its newest backup, restore the database into a temporary directory, start etcd on it without a network, and compare " +
+			"all keys and values. Your private key stays on this computer: the hosts get the key of that one backup.",
+		RunE: o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	session.AddKeys(cmd, &o.keys)
+	return cmd
+}
+
+func (o *standbyTestOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	if err := c.Validate(cluster.Standby{}); err != nil {
+		return err
+	}
+	return testStandby(ctx, c, o.keys)
+}
+
+func testStandby(ctx context.Context, c *session.Session, keys []string) error {
+	identities, err := requireKeys(ctx, keys)
+	if err != nil {
+		return err
+	}
+	hosts, err := c.Copies(ctx)
+	errs := []error{err}
+	for _, h := range hosts {
+		b := cluster.Newest([]cluster.Copies{h})
+		if b == nil {
+			if h.Problem == "" {
+				errs = append(errs, fmt.Errorf("%s has no backup that can be restored: %s", h.Host, strings.Join(h.Problems(time.Now()), "; ")))
+			}
+			continue
+		}
+		test, err := c.TestCopy(ctx, *b, identities)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		fmt.Fprintf(c.Out, "%s has restored %s in %.0f s\n", h.Host, test.Backup, test.Seconds)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/all"
+)
+
+type initOptions struct {
+	session.Flags
+	kube cluster.Kubeconfig
+}
+
+// NewInitCommand returns the command init.
+func NewInitCommand() *cobra.Command {
+	var o initOptions
+	cmd := &cobra.Command{
+		Use:     "init",
+		Short:   "Install a cluster",
+		Example: "muster init\nmuster init -f prod.yaml --use",
+
+		SuggestFor: []string{"create", "deploy", "install", "up"},
+		Long: "Checks the hosts, installs the cluster, tests a pod on every node, creates a backup, and adds\n" +
+			"the cluster to your kubeconfig. Cut off or failed, the same command goes on where it stopped.",
+		Args: cobra.NoArgs,
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.AddRun(cmd)
+	session.AddKubeconfig(cmd, &o.kube)
+	o.AddYes(cmd)
+	return cmd
+}
+
+func (o *initOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	if err := c.Report(c.Init(ctx, o.Ignore...)); err != nil {
+		return err
+	}
+	if err := c.LogIn(ctx, o.kube); err != nil {
+		return fmt.Errorf("cluster %s runs, but is not in your kubeconfig: %w", c.Inventory.Cluster, err)
+	}
+	return nil
+}
+
+type joinOptions struct{ session.Flags }
+
+// NewJoinCommand returns the command join.
+func NewJoinCommand() *cobra.Command {
+	var o joinOptions
+	cmd := &cobra.Command{
+		Use:     "join HOST...",
+		Short:   "Add hosts of the inventory to the running cluster",
+		Example: "muster cluster join w-3 w-4",
+		Long: "Installs the named hosts, has them join, and tests a pod on each. Workers need nothing on other hosts but certificates that a control plane signs; " +
+			"a new control plane or member of etcd is made known to the others.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.AddRun(cmd)
+	o.AddYes(cmd)
+	return cmd
+}
+
+func (o *joinOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
+	return c.Report(c.Join(ctx, hosts, o.Ignore...))
+}
+
+// NewPhaseCommand returns the command phase.
+func NewPhaseCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "phase NAME",
+		Short:   "Run one phase of the install",
+		Example: "muster cluster phase coredns",
+		Long:    "Phases, in the order of an install. What a phase needs from others has to be done already.",
+	}
+	for _, phase := range all.Phases() {
+		cmd.AddCommand(newOnePhaseCommand(phase))
+	}
+	return cmd
+}
+
+type onePhaseOptions struct {
+	session.Flags
+	phase phases.Phase
+}
+
+func newOnePhaseCommand(phase phases.Phase) *cobra.Command {
+	o := onePhaseOptions{phase: phase}
+	cmd := &cobra.Command{
+		Use: phase.Name(), Short: strings.ToUpper(phase.About()[:1]) + phase.About()[1:], Args: cobra.NoArgs,
+		Example: "muster cluster phase " + phase.Name(),
+		RunE:    o.RunE(session.Changes, o.run),
+	}
+	o.AddRun(cmd)
+	o.AddYes(cmd)
+	return cmd
+}
+
+func (o *onePhaseOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	return c.Report(c.Apply(ctx, cluster.ApplyOptions{Converge: cluster.Converge{Phase: o.phase.Name(), Ignore: o.Ignore}, All: true}))
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+)
+
+type maintenanceOptions struct {
+	session.Flags
+	goal cluster.Maintain
+}
+
+// NewMaintenanceCommand returns the command maintenance.
+func NewMaintenanceCommand() *cobra.Command {
+	var o maintenanceOptions
+	cmd := &cobra.Command{
+		Use:     "maintenance HOST on|off",
+		Short:   "Drain a host for maintenance, or return it to service",
+		Example: "muster cluster maintenance w-1 on",
+		Long: "on keeps new pods off the host, evicts the others, which respects disruption budgets, and moves the leadership of etcd to another host. " +
+			"off waits until the host is Ready and lets pods start there again. A node that you cordoned yourself stays cordoned.\n\n" +
+			"If the machine has failed and is off, on --dead starts its pods on other nodes, with the volumes that it had. Kubernetes does not do " +
+			"that by itself: a machine that is only cut off still writes to them.",
+		SuggestFor: []string{"drain", "cordon", "uncordon"},
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return session.CompleteHosts(cmd, args, word)
+			}
+			return []string{"on", "off"}, cobra.ShellCompDirectiveNoFileComp
+		},
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 || args[1] != "on" && args[1] != "off" {
+				return errors.New("want HOST on|off")
+			}
+			return nil
+		},
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.Add(cmd)
+	session.AddDrain(cmd, &o.goal.Drain)
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machine is off already: its pods are not evicted, but started elsewhere")
+	return cmd
+}
+
+func (o *maintenanceOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	host := args[0]
+	o.goal.Host, o.goal.On = host, args[1] == "on"
+	switch _, err := c.Maintain(ctx, o.goal); {
+	case err != nil:
+		return err
+	case !o.goal.On:
+		c.Say("%s is back in service", host)
+		return nil
+	case o.goal.Dead:
+		c.Say("the pods of %s start on other nodes; once it runs again, `muster maintenance %[1]s off` returns it to the cluster", host)
+		return nil
+	}
+	c.Say("%s can be turned off; afterwards `muster maintenance %[1]s off` returns it to the cluster", host)
+	have, err := c.Observe(ctx, host) // others may have failed meanwhile
+	if err != nil {
+		return err
+	}
+	tolerates, err := c.WhileOff(have, host)
+	if tolerates != "" {
+		c.Say("%s", tolerates)
+	}
+	return err
+}

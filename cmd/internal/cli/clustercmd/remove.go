@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/inventory"
+)
+
+type removeOptions struct {
+	session.Flags
+	goal cluster.Remove
+}
+
+// NewRemoveCommand returns the command remove.
+func NewRemoveCommand() *cobra.Command {
+	var o removeOptions
+	cmd := &cobra.Command{
+		Use:     "remove HOST...",
+		Short:   "Drain hosts and remove them from the cluster",
+		Example: "muster cluster remove w-2\nmuster cluster remove --dead cp-3",
+		Long: "Keeps new pods off the named hosts and evicts the others, which respects disruption budgets. Then it returns the hosts to what they " +
+			"were before the install, deletes their nodes and members of etcd, and has the API servers refuse their certificates. If a pod cannot be " +
+			"evicted in time, it is named, and its host stays in the cluster. A host that etcd needs for its quorum stays, too.\n\n" +
+			"A machine that will never answer is removed with --dead, also if the inventory no longer has it. It has to be off: its volumes are attached " +
+			"to other hosts.\n\n" +
+			"Afterwards take the hosts out of the inventory.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.Add(cmd)
+	session.AddDrain(cmd, &o.goal.Drain)
+	o.AddLoss(cmd)
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machines are off and will never answer: they are neither drained nor reset")
+	return cmd
+}
+
+func (o *removeOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
+	o.goal.Hosts = hosts
+	return remove(ctx, c, o.goal)
+}
+
+func remove(ctx context.Context, c *session.Session, g cluster.Remove) error {
+	r, err := c.Remove(ctx, g)
+	if printLeaving(c, r); r.Done {
+		afterRemoval(c, g, r.Before.Rotating())
+	}
+	return c.ReportLoss(r, nil, err)
+}
+
+// afterRemoval prints what is left to do for a person. rotating is set if the cluster was replacing
+// its CAs.
+func afterRemoval(c *session.Session, g cluster.Remove, rotating bool) {
+	knew := false
+	for _, name := range g.Hosts {
+		h, listed := c.Inventory.Host(name)
+		if g.Dead && h.Has(inventory.ControlPlane) {
+			c.Say("%s has a copy of the cluster's CA keys, which stay valid: destroy its disk", name)
+		}
+		knew = knew || h.Has(inventory.ControlPlane)
+		if listed && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd)) {
+			c.Say("next: take %s out of %s and run `muster apply`: the other hosts still expect it", name, c.File)
+		}
+	}
+	left := slices.DeleteFunc(c.Inventory.WithRole(inventory.Etcd), func(h inventory.Host) bool { return slices.Contains(g.Hosts, h.Name) })
+	if len(left)%2 == 0 {
+		c.Say("before that: remove one more host with etcd, or add one: %d members tolerate no more failures than %d", len(left), len(left)-1)
+	}
+	if knew {
+		explainKnownKeys(c, rotating)
+	}
+}
+
+// explainKnownKeys prints how to replace all keys that a removed control plane knows. If the
+// cluster is replacing its CAs, it knows the new ones, too.
+func explainKnownKeys(c *session.Session, rotating bool) {
+	abort := ""
+	if rotating {
+		abort = "  muster certs rotate-ca --abort               # it knows the new CA keys, too\n"
+	}
+	c.Say("a control plane knows the keys of the cluster; if others may have read them, replace them:")
+	fmt.Fprint(c.People, abort+
+		"  muster secrets rotate\n"+
+		"  muster certs rotate-ca --service-accounts\n"+
+		"  muster kubeconfig                            # and those of other people\n"+
+		"and an hour later, as all hosts trust the former CAs until then:\n"+
+		"  muster certs rotate-ca --until drop\n")
+}
+
+// printLeaving prints what came of each host that a run has taken out.
+func printLeaving(c *session.Session, r cluster.Result) {
+	for _, t := range r.Report.Tasks {
+		name := t.Task.About()
+		switch {
+		case t.Err != nil:
+		case t.Task.Part == "node-"+name:
+			printGone(c, name)
+		case t.Task.Part != "":
+		case len(r.Differences[name]) == 0:
+			c.Say("%s is as it was before the install (%.1fs)", name, t.Took.Seconds())
+		default:
+			c.Say("%s is reset, but differs from before the install:\n  %s", name, strings.Join(r.Differences[name], "\n  "))
+		}
+	}
+}
+
+func printGone(c *session.Session, name string) {
+	next := ""
+	if _, listed := c.Inventory.Host(name); listed {
+		next = fmt.Sprintf(": take it out of %s, or `muster join %s` adds it again", c.File, name)
+	}
+	c.Say("node %s is no longer in cluster %s%s", name, c.Inventory.Cluster, next)
+}
+
+type replaceOptions struct {
+	session.Flags
+	goal cluster.Replace
+}
+
+// NewReplaceCommand returns the command replace.
+func NewReplaceCommand() *cobra.Command {
+	var o replaceOptions
+	cmd := &cobra.Command{
+		Use:     "replace HOST",
+		Short:   "Replace a dead host",
+		Example: "muster cluster replace cp-2",
+		Long: "Makes a new machine, under the name and address of a dead one, what that was: it removes the node and the member of etcd of the old machine, " +
+			"has the API servers refuse its certificates, and installs the new one. The old machine has to be off.\n\n" +
+			"A new machine has another SSH host key. muster refuses it until the old key is out of known_hosts, and prints the command for that.",
+		Args: cobra.ExactArgs(1),
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.AddRun(cmd)
+	o.AddDryRun(cmd)
+	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue although the old machine had volumes of local-path")
+	return cmd
+}
+
+func (o *replaceOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
+	o.goal.Host, o.goal.Ignore = hosts[0], o.Ignore
+	err := c.Report(c.Replace(ctx, o.goal))
+	if err == nil && !o.DryRun && o.goal.DeleteLocalData {
+		console.PrintFolded(c.Err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
+	}
+	return err
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package debugcmd has the commands below `muster debug`.
+package debugcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/render"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/service"
+	"github.com/muster-project/muster/diagnose/stuck"
+	"github.com/muster-project/muster/internal/prose"
+)
+
+// NewDiagnoseCommand returns the command diagnose.
+func NewDiagnoseCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "diagnose", Short: "Find why a Service does not answer, or why objects are stuck",
+		Long: "Find the cause of what does not work in a cluster whose hosts are well. `muster status` is about the hosts.",
+	}
+	cmd.AddCommand(newDiagnoseServiceCommand(), newDiagnoseStuckCommand())
+	return cmd
+}
+
+type diagnoseServiceOptions struct {
+	session.Flags
+	from, namespace string
+}
+
+func newDiagnoseServiceCommand() *cobra.Command {
+	var o diagnoseServiceOptions
+	cmd := &cobra.Command{
+		Use:     "service [NAMESPACE/]NAME [HOST...]",
+		Short:   "Find why a Service does not answer",
+		Example: "muster debug diagnose service web -n shop",
+		Long: "Follow the way from the name of a Service to the program behind it: DNS, the Service, its pods, their endpoints, network policies, the service proxy of each node, " +
+			"and real connections from all nodes, or the named ones, and from a pod on each. The first broken link is named with its evidence and what to do.\n\n" +
+			"If only some clients get no connection, --from tries it from one of these pods.\n\n" +
+			"Nothing is changed. Connections are closed at once; to UDP ports an empty datagram is sent. The exit code is 0 if no link is broken and 1 if one is; " +
+			"docs/troubleshooting-services.md explains the faults.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: o.RunE(session.Visits, o.run),
+	}
+	o.Add(cmd)
+	addNamespace(cmd, &o.namespace)
+	console.AddOutput(cmd, &o.Output)
+	cmd.Flags().StringVar(&o.from, "from", "", "running `pod`, as NAMESPACE/NAME, from which connections are tried instead of a new one on each node")
+	return cmd
+}
+
+func (o *diagnoseServiceOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	in, name, err := objectName("Service", o.namespace, args[0])
+	if err != nil {
+		return err
+	}
+	to := cluster.WayTo{Namespace: in, Name: name, Hosts: args[1:]}
+	if o.from != "" {
+		in, name, err := objectName("pod", "", o.from)
+		if err != nil {
+			return err
+		}
+		to.Client = in + "/" + name
+	}
+	if _, err := c.Hosts(to.Hosts); err != nil {
+		return err
+	}
+	r, err := c.Service(ctx, to)
+	if err != nil {
+		return err
+	}
+	err = console.PrintAs(c.Out, o.Output, r, printService)
+	if err == nil && !r.Works {
+		return fmt.Errorf("the first broken link to Service %s: %s", r.Service, r.Findings[0].Link)
+	}
+	return err
+}
+
+// printService prints a line for each link, the nodes if they differ, and what is wrong.
+func printService(out io.Writer, r service.Report) error {
+	states := map[service.State]string{service.OK: "ok", service.Broken: "BROKEN", service.Skipped: "-"}
+	t := console.NewTable(out)
+	t.AppendHeader(table.Row{"LINK", "STATE", r.Service})
+	for _, l := range r.Links {
+		says := l.Says
+		if slices.ContainsFunc(r.Findings, func(f service.Finding) bool { return f.Says == says }) {
+			says = "see below"
+		}
+		t.AppendRow(table.Row{l.Name, states[l.State], says})
+	}
+	const others = 11 + 3 + 6 + 3 // the widths of the first two columns
+	t.SetColumnConfigs([]table.ColumnConfig{{Number: 3, WidthMax: prose.Width - others, WidthMaxEnforcer: prose.Fill}})
+	t.Style().Format.Header = text.FormatDefault // it has a name
+	t.Render()
+	var below strings.Builder
+	printServiceNodes(&below, r.Nodes)
+	for i, f := range r.Findings {
+		about := cluster.ShortList(f.Nodes)
+		if i == 0 {
+			about = strings.TrimSuffix(diagnose.FirstBroken+about, ": ")
+		}
+		below.WriteString("\n" + render.FindingText(about, f.Finding))
+	}
+	_, err := io.WriteString(out, below.String())
+	return err
+}
+
+// printServiceNodes prints a table with a row for all nodes that have reached the same, if they
+// differ, and why others have tried nothing.
+func printServiceNodes(out io.Writer, nodes []service.Node) {
+	var rows []service.Node // without names
+	with := map[service.Node][]string{}
+	for _, n := range nodes {
+		name, tried := n.Name, n.DNS.Of > 0
+		if n.Name, n.Problem = "", ""; !tried {
+			continue
+		}
+		if with[n] == nil {
+			rows = append(rows, n)
+		}
+		with[n] = append(with[n], name)
+	}
+	if len(rows) > 1 {
+		fmt.Fprintln(out)
+		t := console.NewTable(out)
+		t.AppendHeader(table.Row{"NODE", "DNS", "PROXIER", "CLUSTERIP", "NODEPORT", "ENDPOINTS", "FROM A POD"})
+		for _, n := range rows {
+			t.AppendRow(table.Row{cluster.ShortList(with[n]), countText(n.DNS), countText(n.Proxier), countText(n.ClusterIP), countText(n.NodePort), countText(n.Endpoints), countText(n.FromPod)})
+		}
+		t.SetColumnConfigs([]table.ColumnConfig{{Number: 1, WidthMax: 14, WidthMaxEnforcer: prose.Fill}})
+		t.Render()
+	}
+	for _, n := range nodes {
+		if n.Problem != "" {
+			fmt.Fprint(out, "\n"+prose.Wrap("", n.Name+" has not tried everything: "+n.Problem))
+		}
+	}
+}
+
+func countText(c service.Count) string {
+	switch {
+	case c.Of == 0:
+		return "-"
+	case c.Reached == c.Of:
+		return "yes"
+	case c.Reached == 0:
+		return "NO"
+	}
+	return fmt.Sprintf("%d of %d", c.Reached, c.Of)
+}
+
+type diagnoseStuckOptions struct {
+	session.Flags
+	namespace string
+}
+
+func newDiagnoseStuckCommand() *cobra.Command {
+	var o diagnoseStuckOptions
+	cmd := &cobra.Command{
+		Use:     "stuck [NAMESPACE]",
+		Short:   "Find what is not deleted or does not start, and why",
+		Example: "muster debug diagnose stuck -n shop",
+		Long: "Find objects that should have been deleted a minute ago or earlier: pods, volumes, namespaces, custom objects and others; pods that stay Pending; and APIs and webhooks " +
+			"without a program, which keep all namespaces from being deleted. Each is listed with its cause, and what to do without a loss. Where only a forced deletion is left, " +
+			"the text says what that loses.\n\n" +
+			"Nothing is changed. The exit code is 0 if nothing is stuck and 1 if something is; docs/troubleshooting-stuck.md explains the faults.",
+		Args: cobra.MaximumNArgs(1),
+		RunE: o.RunE(session.Visits, o.run),
+	}
+	o.Add(cmd)
+	addNamespace(cmd, &o.namespace)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *diagnoseStuckOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	if len(args) > 0 && o.namespace != "" {
+		return errors.New("the namespace is named twice: omit --namespace")
+	}
+	r, err := c.Stuck(ctx, append(args, o.namespace)[0])
+	if err != nil {
+		return err
+	}
+	err = console.PrintAs(c.Out, o.Output, r, printStuckObjects)
+	if err == nil && len(r.Findings) > 0 {
+		return fmt.Errorf("cluster %s has objects that are stuck", c.Inventory.Cluster)
+	}
+	return err
+}
+
+// printStuckObjects prints each cause with its objects.
+func printStuckObjects(out io.Writer, r stuck.Report) error {
+	var parts []string
+	for _, f := range r.Findings {
+		var names []string
+		for _, o := range f.Objects {
+			names = append(names, o.String())
+		}
+		f.Link = "" // the objects say it
+		parts = append(parts, render.FindingText(cluster.ShortList(names), f.Finding))
+	}
+	if len(r.Findings) == 0 {
+		parts = append(parts, "Nothing is stuck.\n")
+	}
+	for _, problem := range r.Unread {
+		parts = append(parts, prose.Wrap("", "not everything could be read: "+problem))
+	}
+	_, err := io.WriteString(out, strings.Join(parts, "\n"))
+	return err
+}

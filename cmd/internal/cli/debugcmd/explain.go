@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package debugcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/render"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/objects"
+	"github.com/muster-project/muster/diagnose/service"
+	"github.com/muster-project/muster/diagnose/stuck"
+	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/phases/adopt"
+	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/upgrade"
+)
+
+// NewExplainCommand returns the command explain.
+func NewExplainCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "explain FAULT|exit CODE",
+		Short:   "Explain a fault by its name, or a container's exit code",
+		Example: "muster debug explain exit 137\nmuster debug explain pods-apart",
+		Long: "Explain a fault or a check by the name that it has in the documents and with `-o json`, such as `muster explain pods-apart`, or what the exit code of a container means: " +
+			"`muster explain exit 137`. No host is contacted.",
+		Args: cobra.RangeArgs(1, 2),
+		RunE: console.RunE(runExplain),
+	}
+}
+
+func runExplain(_ context.Context, s console.Streams, args []string) error {
+	if len(args) == 2 || args[0] == "exit" {
+		return explainExit(s.Out, args)
+	}
+	return explainFault(s.Out, args[0])
+}
+
+func explainExit(out io.Writer, args []string) error {
+	code := -1
+	if len(args) == 2 && args[0] == "exit" {
+		if n, err := strconv.ParseUint(args[1], 10, 8); err == nil {
+			code = int(n)
+		}
+	}
+	if code < 0 {
+		return errors.New("an exit code is a number from 0 to 255: write `muster explain exit 137`")
+	}
+	c := objects.ExplainExit(code)
+	_, err := io.WriteString(out, prose.Wrap("", fmt.Sprintf("exit code %d: %s", code, c.Says))+prose.Wrap("  ", "next: "+c.Remedy))
+	return err
+}
+
+func explainFault(out io.Writer, name string) error {
+	var names []string
+	for _, f := range slices.Concat(diagnose.Faults(), service.Faults(), stuck.Faults()) {
+		if f.Name == name {
+			_, err := io.WriteString(out, prose.Wrap("", f.Name+": "+f.Symptom)+prose.Wrap("  ", "next: "+f.Remedy))
+			return err
+		}
+		names = append(names, f.Name)
+	}
+	for _, c := range slices.Concat(preflight.Explain(), upgrade.Explain(), adopt.Explain()) {
+		if c.Name == name {
+			_, err := io.WriteString(out, render.CheckText(c))
+			return err
+		}
+		names = append(names, c.Name)
+	}
+	if near := nearest.One(name, names); near != "" {
+		return fmt.Errorf("there is no fault %q; did you mean %s?", name, near)
+	}
+	return fmt.Errorf("there is no fault %q: docs/troubleshooting.md lists them", name)
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package etcdcmd has the commands below `muster etcd`.
+package etcdcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cmd/internal/cli/backupcmd"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/etcd"
+)
+
+// NewEtcdCommand returns the command etcd.
+func NewEtcdCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "etcd", Short: "Show and maintain the members of etcd"}
+	whatIf := &cobra.Command{Use: "what-if", Short: "Show what a change would mean, and change nothing"}
+	whatIf.AddCommand(newEtcdWhatIfCommand())
+	console.AddGroup(cmd, console.Changing, newEtcdDefragCommand(), newRecoverCommand())
+	console.AddGroup(cmd, console.Reading, newEtcdMembersCommand(), backupcmd.NewBackupListCommand("snapshots"), whatIf)
+	return cmd
+}
+
+type etcdOptions struct {
+	session.Flags
+	force bool
+}
+
+func (o *etcdOptions) command(cmd *cobra.Command) *cobra.Command {
+	o.Add(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func newEtcdMembersCommand() *cobra.Command {
+	var o etcdOptions
+	return o.command(&cobra.Command{
+		Use: "members", Short: "List the members and their health", Args: cobra.NoArgs,
+		Example: "muster etcd members",
+		RunE:    o.RunE(session.Reads, o.runMembers),
+	})
+}
+
+func (o *etcdOptions) runMembers(ctx context.Context, c *session.Session, _ []string) error {
+	list, err := c.Etcd().Members(ctx)
+	if err != nil {
+		return err
+	}
+	return console.PrintAs(c.Out, o.Output, list, printMembers)
+}
+
+func newEtcdWhatIfCommand() *cobra.Command {
+	var o etcdOptions
+	return o.command(&cobra.Command{
+		Use: "remove HOST", Short: "Show whether etcd would keep its quorum without a member", Args: cobra.ExactArgs(1),
+		Example: "muster etcd what-if remove cp-2",
+		RunE:    o.RunE(session.Reads, o.runWhatIf),
+	})
+}
+
+func (o *etcdOptions) runWhatIf(ctx context.Context, c *session.Session, hosts []string) error {
+	w, err := c.Etcd().WhatIfRemoved(ctx, hosts[0])
+	if err != nil {
+		return err
+	}
+	if !w.Allowed {
+		err = fmt.Errorf("%s cannot be removed now: %s", w.Member, w.Reason)
+	}
+	return errors.Join(err, console.PrintAs(c.Out, o.Output, w, printWhatIf))
+}
+
+func newEtcdDefragCommand() *cobra.Command {
+	var o etcdOptions
+	cmd := &cobra.Command{
+		Use: "defrag", Short: "Return unused disk space, one member at a time", Args: cobra.NoArgs,
+		Example: "muster etcd defrag",
+		Long:    "Returns unused disk space, one member at a time. If a database is near its quota, it also compacts the history, and disarms the alarm that blocks writes.",
+		RunE:    o.RunE(session.Reads, o.runDefrag),
+	}
+	cmd.Flags().BoolVar(&o.force, "force", false, "also members with little unused space")
+	return o.command(cmd)
+}
+
+func (o *etcdOptions) runDefrag(ctx context.Context, c *session.Session, _ []string) error {
+	change, err := c.Etcd().Defragment(ctx, o.force)
+	return errors.Join(err, console.PrintAs(c.Out, o.Output, change, func(out io.Writer, c etcd.Change) error { return console.PrintLines(out, c.Done) }))
+}
+
+func printMembers(out io.Writer, list etcd.MemberList) error {
+	err := list.WriteTable(out)
+	return errors.Join(err, console.PrintLines(out, append([]string{""}, list.Notes()...)))
+}
+
+func printWhatIf(out io.Writer, w etcd.WhatIf) error {
+	if !w.Allowed {
+		return nil // the error has the reason
+	}
+	return console.PrintLines(out, []string{w.Note()})
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package etcdcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+)
+
+type recoverOptions struct{ session.Flags }
+
+func newRecoverCommand() *cobra.Command {
+	var o recoverOptions
+	cmd := &cobra.Command{
+		Use:     "recover HOST",
+		Short:   "Recover from a lost quorum with the data of one host",
+		Example: "muster etcd recover cp-1 --dry-run",
+		Long: "Makes the member of etcd on HOST a cluster of its own, with all its data, when so many other members were lost for good that there is no quorum. " +
+			"Writes that only the lost members had are lost. HOST keeps a copy of the old data. `muster replace` restores the other hosts afterwards.\n\n" +
+			"While another member answers, or could be started, nothing is changed: a quorum loses no data.",
+		Args: cobra.ExactArgs(1),
+		RunE: o.RunE(session.Changes, o.run),
+	}
+	o.Add(cmd)
+	o.AddLoss(cmd)
+	return cmd
+}
+
+func (o *recoverOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
+	g := cluster.Recover{Host: hosts[0]}
+	r, err := c.Recover(ctx, g)
+	if !r.Done {
+		return c.ReportLoss(r, nil, err)
+	}
+	c.Say("etcd on %s is a cluster of its own", g.Host)
+	recovery, err := c.Etcd().Recovery(ctx, g.Host)
+	if err == nil && recovery.Former != "" {
+		c.Say("its data from before are in %s on %s: delete them when nothing is missing", recovery.Former, g.Host)
+	}
+	for _, name := range g.Lost(c.Cluster, r.Before) {
+		c.Say("next: muster replace %s", name)
+	}
+	return c.ReportLoss(r, nil, err)
+}

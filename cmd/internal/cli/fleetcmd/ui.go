@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fleetcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/progress"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/ui"
+)
+
+type uiOptions struct {
+	fleetFlags
+	port uint16
+}
+
+// NewUICommand returns the command ui.
+func NewUICommand() *cobra.Command {
+	var o uiOptions
+	cmd := &cobra.Command{
+		Use: "ui [PATH...]", Short: "Show clusters in a browser",
+		Example: "muster ui\nmuster ui clusters/ --port 8080",
+		Long: "Serves pages about clusters on the loopback address until Ctrl-C: hosts, services, certificates, etcd, backups, releases, workloads, events, logs, " +
+			"a shell in a pod, and past runs. PATH is as for `muster fleet`; the default is $MUSTER_INVENTORY, or the current directory.\n\n" +
+			"Open the link that it prints. A link works once; the next one is printed then. docs/ui.md has more.",
+		RunE: console.RunE(o.run),
+	}
+	o.addChoice(cmd)
+	session.AddBundle(cmd, &o.bundle)
+	cmd.Flags().Uint16Var(&o.port, "port", 0, "`number` of the port on 127.0.0.1; without it, any free one")
+	return cmd
+}
+
+func (o *uiOptions) run(ctx context.Context, s console.Streams, paths []string) error {
+	if file := os.Getenv(inventoryfile.Variable); file != "" && len(paths)+len(o.files) == 0 {
+		paths = []string{file}
+	}
+	options, err := session.Options(ctx, s, o.bundle, session.Browses)
+	if err != nil {
+		return err
+	}
+	if ask := options.SSH.Ask; ask != nil { // the prompt outlasts the page that has caused it
+		options.SSH.Ask = func(_ context.Context, question string) ([]byte, error) { return ask(ctx, question) }
+	}
+	options.Events = progress.NewReporter(ctx, s, "").Event
+	return ui.Serve(ctx, ui.Options{
+		Port: o.port, AtOnce: o.parallel, Logf: options.SSH.Logf,
+		Clusters: func() ([]fleet.Cluster, error) { return o.clusters(paths) },
+		Open: func(c fleet.Cluster) (ui.Cluster, func(), error) {
+			opened, err := cluster.New(c.File, c.Inventory, c.Source, options)
+			return opened, func() { opened.Close() }, err
+		},
+		Link: func(url string) { fmt.Fprintln(s.Out, url) },
+	})
+}

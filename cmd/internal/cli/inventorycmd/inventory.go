@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package inventorycmd has the commands that write an inventory, and set up SSH for it.
+package inventorycmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/inventory"
+)
+
+// NewInventoryCommand returns the command inventory.
+func NewInventoryCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "inventory", Short: "Write, check and print the inventory file"}
+	cmd.AddCommand(newInventoryNewCommand(), newInventoryImportCommand(), newInventoryCheckCommand(), newInventoryShowCommand(), newInventorySchemaCommand())
+	return cmd
+}
+
+type inventoryCheckOptions struct{ session.Flags }
+
+func newInventoryCheckCommand() *cobra.Command {
+	var o inventoryCheckOptions
+	cmd := &cobra.Command{
+		Use:     "check",
+		Short:   "Validate the inventory file",
+		Example: "muster inventory check -f prod.yaml",
+		Args:    cobra.NoArgs,
+		RunE:    console.RunE(o.run),
+	}
+	o.AddFile(cmd)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *inventoryCheckOptions) run(_ context.Context, s console.Streams, _ []string) error {
+	inv, err := inventoryfile.Read(o.File)
+	s.Warn(inv.API.OIDC.Warning())
+	warnOfVariables(s, inv)
+	if report := reportInventory(s.Out, o.Output, o.File, inv, err); report != nil {
+		return report
+	}
+	return err
+}
+
+// warnOfVariables names paths for SSH that look as if a shell or a template should expand them.
+func warnOfVariables(s console.Streams, inv inventory.Inventory) {
+	seen := make(map[string]bool)
+	for _, h := range inv.Hosts {
+		for hop := &h.SSH; hop != nil; hop = hop.Bastion {
+			for _, path := range slices.Concat(hop.Keys, hop.KnownHosts) {
+				if !seen[path] && (strings.Contains(path, "$") || strings.Contains(path, "{{")) {
+					s.Warn(path + ": variables are not expanded; write the path out, or begin it with ~/")
+				}
+				seen[path] = true
+			}
+		}
+	}
+}
+
+type inventoryShowOptions struct {
+	session.Flags
+	origins bool
+	set     *pflag.FlagSet
+}
+
+func newInventoryShowCommand() *cobra.Command {
+	var o inventoryShowOptions
+	cmd := &cobra.Command{
+		Use:     "show",
+		Short:   "Print the inventory, with defaults and base file written out",
+		Example: "muster inventory show --origins",
+		Long:    "Prints the inventory as muster reads it. If it has a base file, each value has a comment with the file and line that it is from.",
+		Args:    cobra.NoArgs,
+		RunE:    console.RunE(o.run),
+	}
+	o.AddFile(cmd)
+	o.set = cmd.Flags()
+	o.set.BoolVar(&o.origins, "origins", false, "print where each value is from; usual with a base file")
+	return cmd
+}
+
+func (o *inventoryShowOptions) run(_ context.Context, s console.Streams, _ []string) error {
+	inv, text, err := inventoryfile.ReadText(o.File)
+	if err != nil {
+		return err
+	}
+	warnOfVariables(s, inv)
+	explained, several, err := inventory.Explain(text, inventoryfile.Dir(o.File), o.File)
+	if err != nil {
+		return err
+	}
+	if !o.set.Changed("origins") {
+		o.origins = several
+	}
+	if !o.origins {
+		explained = inv.YAML()
+	}
+	_, err = s.Out.Write(explained)
+	return err
+}
+
+// reportInventory prints what was found. Text says it only of a file without
+// faults: those are printed as the command's error.
+func reportInventory(out io.Writer, output console.Format, path string, inv inventory.Inventory, err error) error {
+	var faults inventory.Faults
+	if err != nil && !errors.As(err, &faults) {
+		return nil // the file could not be read; the caller says so
+	}
+	if output.Structured() {
+		if faults == nil {
+			faults = inventory.Faults{} // an empty list, not null
+		}
+		return console.Encode(out, output, struct {
+			Schema string           `json:"schema"`
+			File   string           `json:"file"`
+			Valid  bool             `json:"valid"`
+			Hosts  int              `json:"hosts"`
+			Faults inventory.Faults `json:"faults"`
+		}{"muster/inventory-check/v1", path, err == nil, len(inv.Hosts), faults})
+	}
+	if err != nil {
+		return nil
+	}
+	return console.Streams{Out: out}.Resultf("%s: no faults; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)", path, inv.Cluster, inv.Kubernetes,
+		len(inv.Hosts), len(inv.WithRole(inventory.ControlPlane)), len(inv.WithRole(inventory.Etcd)), len(inv.WithRole(inventory.Worker)))
+
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inventorycmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/inventory/schema"
+)
+
+func newInventorySchemaCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "schema",
+		Short: "Print the JSON schema of inventory files, for editors",
+		Long: "Prints a JSON schema, with which editors complete and check inventory files. Write it to a file, and name that in the first line of the inventory:\n\n" +
+			"# yaml-language-server: $schema=muster.schema.json",
+		Example: "muster inventory schema > muster.schema.json",
+		Args:    cobra.NoArgs,
+		RunE:    console.RunE(runInventorySchema),
+	}
+}
+
+func runInventorySchema(_ context.Context, s console.Streams, _ []string) error {
+	text, err := schema.JSON()
+	if err != nil {
+		return err
+	}
+	_, err = s.Out.Write(text)
+	return err
+}

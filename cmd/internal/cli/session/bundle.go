@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/internal/buildinfo"
+	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/release"
+)
+
+// GetBundle downloads the bundle for a version of Kubernetes. If there is no release, a muster from `go install`
+// builds one with the add-ons of the inventory, for the architectures of its hosts.
+func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv inventory.Inventory) error {
+	g := bundles.Getter{Keys: release.Keys(), Note: func(text string) { console.PrintFolded(s.Err, text) }}
+	if buildinfo.Installed() {
+		g.Build = func(ctx context.Context, kubernetes, dir string) error {
+			login, err := SSHOptions(ctx, s)
+			if err != nil {
+				return err
+			}
+			hosts := pool.Pool{Inventory: inv, Guest: true, SSH: login}
+			architectures, err := hosts.Architectures(ctx)
+			_ = hosts.Close() // only read from
+			if err != nil {
+				s.Warn(fmt.Sprintf("%v\nThe bundle may lack the architecture of a host that was not reached: `muster bundle build --download --arch ARCH` adds one.", err))
+			}
+			o := build.Options{Kubernetes: kubernetes, Out: dir, IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s)}
+			for _, a := range inv.Addons {
+				o.Addons = append(o.Addons, a.Name)
+			}
+			if len(inv.Settings.Charts) > 0 {
+				o.Groups = []string{bundle.Core, bundle.Test, bundle.Client}
+			}
+			_, err = build.Build(ctx, o)
+			return err
+		}
+	}
+	return g.Get(ctx, kubernetes)
+}
+
+// BuildProgress returns a function that prints the events of a build.
+func BuildProgress(s console.Streams) func(build.Event) {
+	return func(e build.Event) {
+		if e.Stage == build.Making && e.Part > 1 && e.Elapsed < time.Second {
+			return // the end of the part before shows that this one begins
+		}
+		console.PrintFolded(s.Err, eventLine(e))
+	}
+}
+
+// eventLine is one line of progress.
+func eventLine(e build.Event) string {
+	what := "bundle"
+	if e.Artifact != "" {
+		what = e.Artifact + " " + e.Version
+	}
+	if e.Parts > 1 {
+		what = fmt.Sprintf("[%d/%d] %s", e.Part, e.Parts, what)
+	}
+	seconds := fmt.Sprintf("%.1fs", e.Elapsed.Seconds())
+	making, made := "building", "built"
+	if e.Download {
+		making, made = "downloading and compressing", "downloaded"
+	}
+	switch e.Stage {
+	case build.Noted:
+		return what + ": " + e.Reason
+	case build.Making:
+		if e.Remaining >= time.Minute {
+			return fmt.Sprintf("%s: %s (%s), about %.0f min left in all", what, making, seconds, e.Remaining.Minutes())
+		}
+		return fmt.Sprintf("%s: %s (%s)", what, making, seconds)
+	case build.Made:
+		return fmt.Sprintf("%s: %s in %s, %s stored, %s unpacked", what, made, seconds, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
+	case build.Cached:
+		return fmt.Sprintf("%s: from the cache, %s stored, %s unpacked", what, prose.Bytes(e.BlobSize), prose.Bytes(e.Size))
+	case build.Waiting:
+		if e.Reason == "" {
+			return what + ": waiting, another process builds it"
+		}
+		return what + ": waiting, " + e.Reason
+	default:
+		return fmt.Sprintf("%s: %s, %s", what, e.Stage, e.Reason)
+	}
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/phases/leave"
+)
+
+// Flags are the options that commands for one cluster share. Each command adds the flags that it has.
+type Flags struct {
+	File, Bundle string
+	Ignore       []string
+	Output       console.Format
+	Yes, DryRun  bool
+}
+
+// AddFile adds the one flag of commands that contact no host.
+func (f *Flags) AddFile(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&f.File, "file", "f", inventoryfile.Default(), "inventory file; $MUSTER_INVENTORY names another default")
+}
+
+// Add adds the flags of all commands that contact hosts.
+func (f *Flags) Add(cmd *cobra.Command) {
+	f.AddFile(cmd)
+	AddBundle(cmd, &f.Bundle)
+	AddConnection(cmd)
+}
+
+// AddRun is Add for a command that checks hosts, and reports its run.
+func (f *Flags) AddRun(cmd *cobra.Command) {
+	f.Add(cmd)
+	AddIgnore(cmd, &f.Ignore)
+	console.AddOutput(cmd, &f.Output)
+}
+
+// AddLoss adds the flags of a command that deletes what cannot be created again.
+func (f *Flags) AddLoss(cmd *cobra.Command) {
+	f.AddYes(cmd)
+	f.AddDryRun(cmd)
+	console.AddOutput(cmd, &f.Output)
+}
+
+// AddYes adds --yes.
+func (f *Flags) AddYes(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.Yes, "yes", false, "do not ask")
+}
+
+// AddDryRun adds --dry-run.
+func (f *Flags) AddDryRun(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "print what would be lost, and change nothing")
+}
+
+// AddIgnore adds --ignore.
+func AddIgnore(cmd *cobra.Command, checks *[]string) {
+	cmd.Flags().StringSliceVar(checks, "ignore", nil, "checks whose errors only warn")
+}
+
+// AddBundle adds --bundle.
+func AddBundle(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "bundle", "", "bundle: a directory, or a file; $MUSTER_BUNDLE names another default")
+}
+
+// AddDrain adds the flags of a command that evicts pods.
+func AddDrain(cmd *cobra.Command, drain *leave.Drain) {
+	cmd.Flags().DurationVar(&drain.Timeout, "timeout", cluster.DefaultDrainTimeout, "how long pods may take to leave a host")
+	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "evict pods with emptyDir volumes, too, and remove hosts with volumes of local-path: the data is lost")
+	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "evict pods that no controller starts elsewhere, too")
+}
+
+// AddConverge adds the flags that change what apply does.
+func AddConverge(cmd *cobra.Command, goal *cluster.Converge) {
+	AddDrain(cmd, &goal.Drain)
+	cmd.Flags().BoolVar(&goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
+	cmd.Flags().StringSliceVar(&goal.DeleteData, "delete-data", nil, "delete the data of these `add-ons`, which are switched off")
+	cmd.Flags().BoolVar(&goal.DeleteBackups, "delete-backups", false, "allow an outdated inventory to keep fewer backups")
+	cmd.Flags().BoolVar(&goal.StartStopped, "start-stopped", false, "start a cluster that a switchover has stopped at this site; it must not run at the other one")
+}
+
+// AddKubeconfig adds the flags that choose an entry of a kubeconfig.
+func AddKubeconfig(cmd *cobra.Command, k *cluster.Kubeconfig) {
+	cmd.Flags().StringVar(&k.Path, "kubeconfig", "", "file to add the cluster to (default: as kubectl has it)")
+	cmd.Flags().StringVar(&k.Context, "context", "", "name of the context (default: the cluster's)")
+	cmd.Flags().BoolVar(&k.Use, "use", false, "make it the current context")
+}
+
+// AddKeys adds --key.
+func AddKeys(cmd *cobra.Command, keys *[]string) {
+	cmd.Flags().StringSliceVar(keys, "key", nil, "private keys that may open the backup (default: muster's own, then ~/.ssh/id_ed25519 and id_rsa)")
+}
+
+// ReadKeys reads the named private keys. Without names it returns the default ones, which need not exist.
+func ReadKeys(ctx context.Context, paths []string) (all []age.Identity, _ error) {
+	if len(paths) == 0 {
+		all, _ = cluster.DefaultKeys()
+	}
+	for _, path := range paths {
+		some, err := backup.LoadProtectedIdentities(path, func() ([]byte, error) { return console.AskSecret(ctx, "passphrase of "+path+": ") })
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statuscmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/prose"
+)
+
+type vulnerabilitiesOptions struct {
+	session.Flags
+	database string
+}
+
+// NewVulnerabilitiesCommand returns the command vulnerabilities.
+func NewVulnerabilitiesCommand() *cobra.Command {
+	var o vulnerabilitiesOptions
+	cmd := &cobra.Command{
+		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed programs",
+		Example: "muster cluster vulnerabilities",
+		Long: "List the known vulnerabilities of the programs that are installed on hosts and of the modules that these\n" +
+			"consist of, with the version that fixes each one, and what to do. They come from the Go vulnerability\n" +
+			"database. A program need not call the vulnerable function of a module.\n" +
+			"The exit code is 0 if there are none and 1 if there are some; docs/versions.md has more.",
+		RunE: o.RunE(session.Reads, o.run),
+	}
+	o.Add(cmd)
+	AddDatabase(cmd, &o.database)
+	console.AddOutput(cmd, &o.Output)
+	return cmd
+}
+
+func (o *vulnerabilitiesOptions) run(ctx context.Context, c *session.Session, args []string) error {
+	hosts, err := c.Hosts(args)
+	if err != nil {
+		return err
+	}
+	v, err := c.Vulnerabilities(ctx, o.database, hosts)
+	if err != nil {
+		return err
+	}
+	err = console.PrintAs(c.Out, o.Output, v, printVulnerabilities)
+	return errors.Join(err, Vulnerable(v))
+}
+
+// AddDatabase adds --db.
+func AddDatabase(cmd *cobra.Command, database *string) {
+	cmd.Flags().StringVar(database, "db", "", "URL of the vulnerability database, or a directory with a copy (default $GOVULNDB or the public one)")
+}
+
+// Vulnerable returns an error if there are vulnerabilities, or hosts whose programs are not
+// known.
+func Vulnerable(v cluster.Vulnerabilities) error {
+	if len(v.Found) > 0 {
+		return fmt.Errorf("the programs of cluster %s have %s", v.Cluster, vulnerabilityCount(v))
+	}
+	if len(v.Unknown) > 0 {
+		return fmt.Errorf("the programs of %s are not known", prose.Plural(len(v.Unknown), "host"))
+	}
+	return nil
+}
+
+// vulnerabilityCount counts each vulnerability once, whatever versions have it.
+func vulnerabilityCount(v cluster.Vulnerabilities) string {
+	ids := map[string]bool{}
+	for _, found := range v.Found {
+		ids[found.ID] = true
+	}
+	if len(ids) == 1 {
+		return "1 known vulnerability"
+	}
+	return fmt.Sprintf("%d known vulnerabilities", len(ids))
+}
+
+func printVulnerabilities(out io.Writer, v cluster.Vulnerabilities) error {
+	var text strings.Builder
+	if len(v.Found) == 0 && len(v.Unknown) == 0 {
+		text.WriteString("No program has a known vulnerability.\n")
+	}
+	for _, found := range v.Found {
+		fixed := "no version fixes it"
+		if found.Fixed != "" {
+			fixed = "fixed in " + found.Fixed
+		}
+		text.WriteString(prose.Wrap("", strings.Join(append([]string{found.ID}, found.Aliases...), " ")+": "+found.Summary))
+		text.WriteString(prose.Wrap("  ", fmt.Sprintf("%s %s, %s", found.Module, found.Version, fixed)))
+		for _, p := range found.Programs {
+			text.WriteString(prose.Wrap("    ", path.Base(p.Path)+" on "+strings.Join(p.Hosts, ", ")))
+		}
+		text.WriteString(prose.Wrap("  ", "next: "+vulnerabilityRemedy(found)) + "\n")
+	}
+	for _, u := range v.Unknown {
+		text.WriteString(prose.Wrap("", u.Host+": "+u.Problem) + "\n")
+	}
+	if !v.Database.IsZero() {
+		text.WriteString(prose.Wrap("", "The database was last changed on "+v.Database.UTC().Format(time.DateOnly)+"."))
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+// vulnerabilityRemedy says how to remove a vulnerability.
+func vulnerabilityRemedy(v cluster.Vulnerability) string {
+	in := func(b cluster.InBundle) bool {
+		return slices.ContainsFunc(v.Programs, func(p cluster.VulnerableProgram) bool { return p.Bundle == b })
+	}
+	var steps []string
+	switch {
+	case in(cluster.BundleVulnerable) && v.Fixed == "":
+		steps = append(steps, "https://pkg.go.dev/vuln/"+v.ID+" has what is known about it")
+	case in(cluster.BundleVulnerable):
+		steps = append(steps, fmt.Sprintf("the bundle has it too: get one with %s %s, by `muster bundle patch` or a newer muster, and then run `muster apply`", v.Module, v.Fixed))
+	case in(cluster.BundleFixed):
+		steps = append(steps, "`muster apply` installs the bundle's programs, which do not have it")
+	}
+	if in(cluster.BundleWithout) {
+		steps = append(steps, "update the programs that the bundle does not have with what has installed them")
+	}
+	return strings.Join(steps, "; ")
+}
