@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -22,9 +23,9 @@ func (s State) outside(inv inventory.Inventory) []string {
 	return hosts
 }
 
-// founded returns why hosts could not be reached without which it is not known whether
+// refuseSecondCluster returns why hosts could not be reached without which it is not known whether
 // there is a cluster: the others would found a second one.
-func (s State) founded(inv inventory.Inventory) error {
+func (s State) refuseSecondCluster(inv inventory.Inventory) error {
 	var absent []string
 	for _, h := range inv.Hosts {
 		if s.isLeftOut(h.Name) && serves(h) {
@@ -41,9 +42,9 @@ func (s State) founded(inv inventory.Inventory) error {
 	return s.Unreachable(absent...)
 }
 
-// orphaned returns an error if all control planes are empty, and other hosts have run in the cluster.
+// refuseEmptyControlPlanes returns an error if all control planes are empty, and other hosts have run in the cluster.
 // A plan would begin an empty cluster with new CAs, whose kubelets end all pods.
-func (s State) orphaned(c *Cluster) error {
+func (s State) refuseEmptyControlPlanes(c *Cluster) error {
 	for _, name := range c.ControlPlanes() {
 		if f, asked := s.Facts[name]; !asked || f.Cluster != "" {
 			return nil
@@ -60,7 +61,7 @@ func (s State) orphaned(c *Cluster) error {
 		return nil
 	}
 	return &RefusedError{"cluster " + c.Inventory.Cluster, fmt.Sprintf("is still on %s, and no control plane has its keys: mount their disks if these are missing, "+
-		"or continue it from a backup by `muster restore FILE`; for a new, empty cluster run `muster reset` first", ShortList(left))}
+		"or continue it from a backup by `muster restore FILE`; for a new, empty cluster run `muster reset` first", prose.ShortList(left))}
 }
 
 // serves reports whether a host has an API server or a member of etcd.

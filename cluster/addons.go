@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
@@ -28,9 +29,9 @@ func LostAddons(former, present inventory.Inventory) []string {
 	return lost
 }
 
-// addonsStart returns an error if a new cluster has add-ons, whose pods could not start before its
+// requireAddonsCanStart returns an error if a new cluster has add-ons, whose pods could not start before its
 // administrator has installed something.
-func (s State) addonsStart(inv inventory.Inventory) error {
+func (s State) requireAddonsCanStart(inv inventory.Inventory) error {
 	missing := ""
 	switch {
 	case len(inv.Addons) == 0, slices.ContainsFunc(slices.Collect(maps.Values(s.Facts)), func(f facts.Facts) bool { return f.Cluster != "" }):
@@ -51,7 +52,7 @@ func AddonVolumes(ctx context.Context, inv inventory.Inventory, control []string
 	if _, on := inv.Addon(catalogue.LocalPath); !on {
 		return map[string][]string{}, nil
 	}
-	all, err := kube.List[kube.Volume](fromAny(ctx, inv, control, r), kube.Volumes)
+	all, err := kube.List[kube.Volume](query.FromAny(ctx, inv, control, r), kube.Volumes)
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes of add-ons: %w", err)
 	}

@@ -11,7 +11,9 @@ import (
 	"net"
 	"slices"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
@@ -49,8 +51,8 @@ func (s State) Adopted() bool {
 	return true
 }
 
-// adopting returns an error while an adoption has begun and not ended.
-func (s State) adopting() error {
+// refuseDuringAdoption returns an error while an adoption has begun and not ended.
+func (s State) refuseDuringAdoption() error {
 	var hosts []string
 	for _, name := range slices.Sorted(maps.Keys(s.Facts)) {
 		if s.Facts[name].Adopting {
@@ -60,7 +62,7 @@ func (s State) adopting() error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; docs/operations/adopt.md has the way back", ShortList(hosts))}
+	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; docs/operations/adopt.md has the way back", prose.ShortList(hosts))}
 }
 
 // assess adds what is needed of the API, which it reads with kubeadm's credentials.
@@ -75,7 +77,7 @@ func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 		return s, nil
 	}
 	read := func(path string) ([]byte, error) {
-		return firstAnswer(ctx, servers, func(ctx context.Context, name string) ([]byte, error) {
+		return query.First(ctx, servers, func(ctx context.Context, name string) ([]byte, error) {
 			return c.Pool.Get(ctx, name, s.asKubeadm(name), path)
 		})
 	}
@@ -85,7 +87,7 @@ func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	}
 	if err != nil {
 		return s, fmt.Errorf("read kubeadm's cluster with %s on %s: %w: the cluster has to work; if the certificate has expired, run `kubeadm certs renew admin.conf` there",
-			templates.KubeadmAdminConf, ShortList(servers), err)
+			templates.KubeadmAdminConf, prose.ShortList(servers), err)
 	}
 	return s, nil
 }
@@ -143,7 +145,7 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	if preflight.Errors(findings) > 0 {
 		return plan.Plan{}, &UnfitError{findings}
 	}
-	if s.Kubeadm == nil && s.adopting() == nil {
+	if s.Kubeadm == nil && s.refuseDuringAdoption() == nil {
 		return plan.Plan{}, errors.New("no control plane of the inventory is one of kubeadm's: `muster join` adds hosts to a cluster of muster's")
 	}
 	return adopt.Adoption{Drained: g.drained(c, s), Drain: g.Drain, Unsettled: g.unsettled(c, s)}.Plan(g.phases(c, s))
@@ -151,12 +153,12 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 
 // Announce returns paragraphs about what the adoption does and interrupts.
 func (g Adopt) Announce(c *Cluster, s State) []string {
-	if s.adopting() != nil {
+	if s.refuseDuringAdoption() != nil {
 		return []string{"The adoption from kubeadm continues where it has stopped."}
 	}
 	pods := "Running pods continue."
 	if drained := g.drained(c, s); len(drained) > 0 {
-		pods = fmt.Sprintf("Running pods continue, except on %s, where they are drained.", ShortList(drained))
+		pods = fmt.Sprintf("Running pods continue, except on %s, where they are drained.", prose.ShortList(drained))
 	}
 	control := c.ControlPlanes()
 	api := "Clients of a server that ends use the others; those outside of the cluster need a load balancer for that."
@@ -166,7 +168,7 @@ func (g Adopt) Announce(c *Cluster, s State) []string {
 	return []string{
 		fmt.Sprintf("1. Each host keeps kubeadm's files in %s, and %s a snapshot of etcd in %s. The CAs, the key of service accounts and the data stay.",
 			templates.KubeadmCopyDir, c.Inventory.WithRole(inventory.Etcd)[0].Name, templates.KubeadmSnapshot),
-		fmt.Sprintf("2. The controller manager and the scheduler become services on %s.", ShortList(control)),
+		fmt.Sprintf("2. The controller manager and the scheduler become services on %s.", prose.ShortList(control)),
 		fmt.Sprintf("3. The nodes get muster's containerd, kubelet (%s) and network services in turn. %s", c.Inventory.Kubernetes, pods),
 		fmt.Sprintf("4. etcd (%s) and the API server become services, on one host at a time. %s", s.Etcd.Bundle, api),
 		"5. As in `muster apply`: Secrets are encrypted with a new key, CoreDNS is replaced pod by pod, and backups begin. kubeadm cannot manage the cluster any more.",

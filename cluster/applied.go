@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/history"
@@ -42,7 +44,7 @@ func (a *Applied) TakesAway() []string {
 
 // Origin returns when the other inventory was applied, and by whom.
 func (a *Applied) Origin() string {
-	return strings.TrimSuffix("on "+utcMinute(a.When)+" by "+a.Operator, " by ")
+	return strings.TrimSuffix("on "+wording.UTCMinute(a.When)+" by "+a.Operator, " by ")
 }
 
 func (c *Cluster) sourceSum() string { return fmt.Sprintf("%x", sha256.Sum256(c.source())) }
@@ -92,7 +94,7 @@ func (s State) removed(former, present inventory.Inventory) []string {
 	kept := provided(present)
 	all := slices.DeleteFunc(provided(former), func(one string) bool { return slices.Contains(kept, one) })
 	former = former.Indexed()
-	for _, name := range Unlisted(present.Indexed(), s.Nodes, s.Members) {
+	for _, name := range query.Unlisted(present.Indexed(), s.Nodes, s.Members) {
 		if _, listed := former.Host(name); listed {
 			all = append(all, "host "+name+", which is still in the cluster")
 		}

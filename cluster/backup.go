@@ -3,37 +3,21 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"sync"
-	"time"
 
-	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
-
-// Backup is a backup that a control plane has.
-type Backup struct {
-	backup.Entry
-	On string `json:"on"` // the control plane
-	// dir is where it is there; empty is templates.BackupDir.
-	dir string
-}
-
-func (b Backup) path() string { return cmp.Or(b.dir, templates.BackupDir) + "/" + b.Backup.Name }
 
 // recipients returns the public keys to which backups are encrypted: those of the
 // inventory, else those that the control planes have, else BackupKey.
@@ -74,7 +58,7 @@ func NewestFor(inv inventory.Inventory, all []Backup) (Backup, bool) {
 // that was left out. The error joins those of the control planes that did not answer.
 func (c *Cluster) Backups(ctx context.Context) (all []Backup, unreadable []string, err error) {
 	hosts := c.ControlPlanes()
-	found, errs := allSnapshots(ctx, c.Pool, hosts)
+	found, errs := query.AllSnapshots(ctx, c.Pool, hosts)
 	for i, host := range hosts {
 		for _, b := range found[i].Backups {
 			if b.Cluster != "" && b.Cluster != c.Inventory.Cluster {
@@ -89,32 +73,6 @@ func (c *Cluster) Backups(ctx context.Context) (all []Backup, unreadable []strin
 	}
 	slices.SortStableFunc(all, func(a, b Backup) int { return b.Created.Compare(a.Created) })
 	return all, unreadable, errors.Join(errs...)
-}
-
-// allSnapshots asks the hosts side by side. Answers and errors are in their order.
-func allSnapshots(ctx context.Context, r Runner, hosts []string) ([]backup.Snapshots, []error) {
-	found, errs := make([]backup.Snapshots, len(hosts)), make([]error, len(hosts))
-	var asked sync.WaitGroup
-	for i, host := range hosts {
-		asked.Go(func() { found[i], errs[i] = snapshots(ctx, r, host) })
-	}
-	asked.Wait()
-	return found, errs
-}
-
-func snapshots(ctx context.Context, r Runner, host string) (backup.Snapshots, error) {
-	var found backup.Snapshots
-	out, err := r.Run(ctx, host, templates.BinDir+"/muster-etcd", "snapshots", "-o", "json")
-	if exit := new(remote.ExitError); errors.As(err, &exit) && exit.Code == commandNotFound {
-		err = errors.New("muster-etcd is not installed: if the host has lost its disk, `muster restore FILE` needs a backup that you have downloaded, or one of `backup.copies`")
-	}
-	if err != nil {
-		return found, &pool.HostError{Host: host, Err: fmt.Errorf("list its backups: %w", err)}
-	}
-	if err := json.Unmarshal(out, &found); err != nil {
-		return found, &pool.HostError{Host: host, Err: fmt.Errorf("decode the list of its backups: %w", err)}
-	}
-	return found, nil
 }
 
 // CreateBackup creates a backup on the first control plane that can be reached, and
@@ -136,12 +94,12 @@ func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
 
 // createBackup starts the same unit as the timer, so that two do not run side by side.
 func createBackup(ctx context.Context, r Runner, host string) (Backup, error) {
-	before, err := snapshots(ctx, r, host)
+	before, err := query.Snapshots(ctx, r, host)
 	if err != nil {
 		return Backup{}, err
 	}
 	_, failed := r.Run(ctx, host, "systemctl", "start", templates.BackupService)
-	found, err := snapshots(ctx, r, host)
+	found, err := query.Snapshots(ctx, r, host)
 	if err != nil {
 		return Backup{}, errors.Join(failed, err)
 	}
@@ -175,7 +133,7 @@ func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 	if err != nil {
 		return &pool.HostError{Host: b.On, Err: err}
 	}
-	file, err := link.Start(ctx, remote.Cmd{Argv: []string{"cat", b.path()}})
+	file, err := link.Start(ctx, remote.Cmd{Argv: []string{"cat", query.BackupPath(b)}})
 	if err != nil {
 		return &pool.HostError{Host: b.On, Err: err}
 	}
@@ -193,91 +151,4 @@ func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 			b.Backup.Name, n, got, b.Backup.Size, b.Backup.SHA256)}
 	}
 	return nil
-}
-
-// backups finds the newest backup that can be restored, and what keeps a control plane from
-// creating more.
-func (l *look) backups(ctx context.Context) {
-	hosts := l.answering(inventory.ControlPlane)
-	found, errs := allSnapshots(ctx, l.hosts, hosts)
-	now := time.Now()
-	for i, host := range hosts {
-		h := l.host(host)
-		if errs[i] != nil {
-			h.foundFirst(diagnose.NoBackup("its backups cannot be listed", errs[i].Error()))
-			continue
-		}
-		for _, b := range found[i].Backups {
-			if b.Restorable && (l.status.Backup == nil || b.Created.After(l.status.Backup.Created)) {
-				l.status.Backup = &Backup{Entry: b, On: host}
-			}
-		}
-		if f := unfinished(found[i].LastRun, now, l.cluster.Backup.Every); f != nil {
-			h.found(f)
-		} else {
-			h.foundFirst(l.failedRun(ctx, host))
-		}
-		if files := found[i].AllUnreadable(); len(files) > 0 {
-			h.found(diagnose.NoBackup("some files of backups cannot be read", files...))
-		}
-	}
-	if b := l.status.Backup; b != nil {
-		l.host(b.On).found(outdated(b.Created, now, l.cluster.Backup.Every))
-	}
-}
-
-// failedRun is the finding that a run has failed without a result that explains it: it was killed,
-// or could not write one.
-func (l *look) failedRun(ctx context.Context, host string) *diagnose.Finding {
-	// The exit code is that of a unit that is not active.
-	if state, _ := l.hosts.Run(ctx, host, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) != "failed" {
-		return nil
-	}
-	return diagnose.NoBackup("the latest backup failed", templates.BackupService+" has ended before it recorded its result")
-}
-
-// copyTime is how long a copy may run before it is reported, as by the alert BackupNotCopied.
-const copyTime = 15 * time.Minute
-
-// unfinished is the finding that the latest run has created no backup or not all copies, or that
-// it was long ago.
-func unfinished(run *backup.Run, now time.Time, every time.Duration) *diagnose.Finding {
-	if run == nil {
-		return nil
-	}
-	if run.Problem != "" {
-		return diagnose.NoBackup("the latest backup failed", run.Problem)
-	}
-	var reasons []string
-	for _, c := range run.Copies {
-		switch {
-		case c.Problem == "":
-		case c.Begun.IsZero():
-			reasons = append(reasons, fmt.Sprintf("copy to %s: %s", c.Target, c.Problem))
-		case now.Sub(c.Begun) >= copyTime:
-			reasons = append(reasons, fmt.Sprintf("copy to %s: %s since %s", c.Target, c.Problem, utcMinute(c.Begun)))
-		}
-	}
-	switch {
-	case len(reasons) > 0:
-		return diagnose.NoBackup("the latest backup was not copied", reasons...)
-	case overdue(run.Time, now, every):
-		return diagnose.NoBackup(fmt.Sprintf("its latest backup is of %s, and it should create one every %s", utcMinute(run.Time), every))
-	}
-	return nil
-}
-
-// overdue reports whether two intervals and an hour have passed since a time.
-func overdue(since, now time.Time, every time.Duration) bool {
-	return now.Sub(since) >= 2*every+time.Hour
-}
-
-func utcMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
-
-// outdated is the finding that the newest backup is overdue.
-func outdated(created, now time.Time, every time.Duration) *diagnose.Finding {
-	if !overdue(created, now, every) {
-		return nil
-	}
-	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", utcMinute(created), every))
 }

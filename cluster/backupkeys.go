@@ -73,19 +73,6 @@ func orDefaultKeys(keys []age.Identity) ([]age.Identity, error) {
 	return DefaultKeys()
 }
 
-// KeyWarning returns a warning if none of the keys opens the backup, which may be nil, and "" otherwise.
-func (b *Backup) KeyWarning(keys []age.Identity) string {
-	if b == nil {
-		return ""
-	}
-	err := b.CheckKeys(keys)
-	if !errors.Is(err, backup.ErrNoKey) {
-		return ""
-	}
-	return "the backup cannot be restored from here: " + err.Error() + ". --key names a key in another place. If no one has it, " +
-		"list your public key in `backup.recipients`, then run `muster apply` and `muster backup create`"
-}
-
 // source returns the inventory for the backups, which a restore needs.
 func (c *Cluster) source() []byte {
 	if c.Source == nil {

@@ -62,23 +62,6 @@ func names(hosts []inventory.Host) []string {
 	return all
 }
 
-// Status returns how the cluster and its hosts are; see Look.
-func (c *Cluster) Status(ctx context.Context) (Status, error) {
-	c.Pool.LinkAll(ctx, c.Names())
-	// Hosts answer faster through their muster-node. One that hangs is asked without it.
-	reached := make(chan struct{})
-	go func() {
-		defer close(reached)
-		_ = c.Pool.Reach(ctx, c.Names()) // Look gets the same errors
-	}()
-	select {
-	case <-reached:
-	case <-time.After(hedgingDelay):
-	}
-	defer c.watch("testing %s", c.Names)()
-	return Look(ctx, c.Inventory, querying{c.Pool})
-}
-
 // Preview returns which steps of a plan would change something. It changes nothing
 // and waits for no condition.
 func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/backup/standby"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -44,7 +45,7 @@ func Newest(all []Copies) *Backup {
 	var newest *Backup
 	for _, c := range all {
 		if e := c.Newest(); e != nil && (newest == nil || e.Created.After(newest.Created)) {
-			newest = &Backup{Entry: *e, On: c.Host, dir: templates.StandbyDir}
+			newest = query.StandbyCopy(*e, c.Host)
 		}
 	}
 	return newest
@@ -65,7 +66,7 @@ func (c *Cluster) Copies(ctx context.Context) ([]Copies, error) {
 		all[i].Joined = unmarked == nil
 		out, err := c.Pool.Run(ctx, host, standbyProgram("status", "-o", "json")...)
 		var exit *remote.ExitError
-		if errors.As(err, &exit) && exit.Code == commandNotFound {
+		if errors.As(err, &exit) && exit.Code == query.CommandNotFound {
 			err = errors.New("it is not prepared: run `muster standby setup`")
 		}
 		if err == nil {
@@ -229,7 +230,7 @@ func (c *Cluster) TestCopy(ctx context.Context, b Backup, identities []age.Ident
 	fail := func(err error) (standby.Test, error) {
 		return test, &pool.HostError{Host: b.On, Err: fmt.Errorf("test %s: %w", b.Backup.Name, err)}
 	}
-	begin, err := c.Pool.Run(ctx, b.On, "head", "-c", strconv.Itoa(headerSize), b.path())
+	begin, err := c.Pool.Run(ctx, b.On, "head", "-c", strconv.Itoa(headerSize), query.BackupPath(b))
 	if err != nil {
 		return fail(err)
 	}

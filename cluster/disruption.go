@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -15,7 +16,7 @@ import (
 // It is empty if none is down or no other may be restarted. The plan's lane keeps these
 // from being restarted in any case.
 func Disruption(s State, p plan.Plan) string {
-	up, all, silent := voters(s.Members)
+	up, all, silent := query.Voters(s.Members)
 	down := union(p.Slots[plan.ControlPlane].Down, silent)
 	about := func(t plan.Task) bool { return t.Lane == plan.ControlPlane && !slices.Contains(down, t.About()) }
 	if len(down) == 0 || !slices.ContainsFunc(p.Tasks, about) {

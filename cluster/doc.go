@@ -2,6 +2,13 @@
 
 // Package cluster installs, changes and inspects a cluster. The commands of muster are calls of this package.
 //
+// Most programs need only these:
+//
+//   - [Open] and [Cluster.Close]
+//   - [Cluster.Check], [Cluster.PreviewApply], [Cluster.Status] and [Cluster.Drift], which change nothing
+//   - [Cluster.Init], [Cluster.Apply], [Cluster.Upgrade], [Cluster.Undo] and [Cluster.Reset]
+//   - [Cluster.CreateBackup] and [Cluster.Restore]
+//
 // # Workflows
 //
 // [Open] reads an inventory file and finds its bundle. A workflow has all checks and guards of its command. It asks

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -58,7 +60,7 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 		f, err = c.Forecast(ctx, s, g)
 	}
 	d.addReport(f.Report)
-	for _, name := range Unlisted(c.Inventory, s.Nodes, s.Members) {
+	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
 		d.Drifted[name] = []string{"it is part of the cluster, and not in the inventory"}
 	}
 	if len(f.Report.Tasks) > 0 { // whose errors are in Unknown
@@ -151,8 +153,8 @@ func (d Drift) Err() error {
 type DriftError struct{ Drifted, Unknown []string }
 
 func (e *DriftError) Error() string {
-	drifted := "drift on " + ShortList(e.Drifted) + ": `muster apply` removes it, or edit the inventory file to keep it"
-	unknown := ShortList(e.Unknown) + " could not be checked completely, and may have drifted"
+	drifted := "drift on " + prose.ShortList(e.Drifted) + ": `muster apply` removes it, or edit the inventory file to keep it"
+	unknown := prose.ShortList(e.Unknown) + " could not be checked completely, and may have drifted"
 	switch {
 	case len(e.Unknown) == 0:
 		return drifted

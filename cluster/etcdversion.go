@@ -4,21 +4,20 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	phase "github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 	"github.com/muster-project/muster/upgrade"
 )
@@ -30,31 +29,6 @@ type EtcdVersions struct {
 	NoBundle error
 	// Installed are those of the hosts of members, whether these run or not.
 	Installed map[string]string
-}
-
-// installed returns the version of etcd on each host whose muster-etcd can be started. It is no
-// fact of the host, as facts are those that the bundle's muster-node knows, and a former
-// bundle has to be recognised too.
-func (e Etcd) installed(ctx context.Context) map[string]string {
-	const exitUsage = 2
-	all := make(map[string]string)
-	var mu sync.Mutex
-	var asked sync.WaitGroup
-	for _, host := range e.Hosts {
-		asked.Go(func() {
-			program, err := runEtcd[etcd.Program](ctx, e.Runner, host, "version")
-			if exit := new(remote.ExitError); errors.As(err, &exit) && exit.Code == exitUsage {
-				program.Etcd = etcd.Unreported
-			}
-			if program.Etcd != "" {
-				mu.Lock()
-				defer mu.Unlock()
-				all[host] = program.Etcd
-			}
-		})
-	}
-	asked.Wait()
-	return all
 }
 
 // memberPrograms returns the installed versions of the hosts that have data of a member. A host
@@ -188,11 +162,11 @@ func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
 	case len(change.Members) == 0:
 		return ""
 	case len(older) == 0:
-		return fmt.Sprintf("The members of etcd convert their data to version %s, in a run of its own. All other changes follow in a second run.", minorOf(s.Etcd.Bundle))
+		return fmt.Sprintf("The members of etcd convert their data to version %s, in a run of its own. All other changes follow in a second run.", query.MinorOf(s.Etcd.Bundle))
 	}
 	what := "the member of " + change.Members[0]
 	if len(change.Members) > 1 {
-		what = fmt.Sprintf("the members of %s, one after the other", ShortList(change.Members))
+		what = fmt.Sprintf("the members of %s, one after the other", prose.ShortList(change.Members))
 	}
 	if change.Backup {
 		what = "with a backup at most an hour old, " + what
@@ -208,11 +182,11 @@ func (s State) etcdFits() error {
 	older, _, newer := s.etcdVersions()
 	if len(newer) > 0 {
 		return &RefusedError{"the cluster", fmt.Sprintf("has etcd %s, whose data the bundle's etcd %s cannot read: use a bundle with etcd %s, "+
-			"or return to the older version first, by `muster rollback --etcd BUNDLE`", latest(newer), s.Etcd.Bundle, minorOf(latest(newer)))}
+			"or return to the older version first, by `muster rollback --etcd BUNDLE`", query.Latest(newer), s.Etcd.Bundle, query.MinorOf(query.Latest(newer)))}
 	}
-	oldest := etcd.OldestUpgradable(minorOf(s.Etcd.Bundle))
+	oldest := etcd.OldestUpgradable(query.MinorOf(s.Etcd.Bundle))
 	for _, v := range older {
-		if later(oldest, v) {
+		if query.Later(oldest, v) {
 			return &RefusedError{"etcd " + v, fmt.Sprintf("cannot become %s at once, as only %s or a later patch release can: "+
 				"run `muster apply` with the releases of muster in between first, one for each minor version of etcd", s.Etcd.Bundle, oldest)}
 		}
@@ -268,12 +242,12 @@ type DowngradeEtcd struct{}
 func (DowngradeEtcd) validate(inventory.Inventory) error { return nil }
 
 func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := errors.Join(s.runs(c.Inventory), s.restoring(), s.Etcd.NoBundle); err != nil {
+	if err := errors.Join(s.requireRunning(c.Inventory), s.refuseDuringRestore(), s.Etcd.NoBundle); err != nil {
 		return plan.Plan{}, err
 	}
-	to, what := minorOf(s.Etcd.Bundle), "the return to etcd "+s.Etcd.Bundle
+	to, what := query.MinorOf(s.Etcd.Bundle), "the return to etcd "+s.Etcd.Bundle
 	older, same, newer := s.etcdVersions()
-	if has := latest(slices.Concat(older, same, newer)); len(older) > 0 {
+	if has := query.Latest(slices.Concat(older, same, newer)); len(older) > 0 {
 		return plan.Plan{}, &RefusedError{"the cluster", fmt.Sprintf("has etcd %s, and %s is no earlier version: `muster apply` upgrades it", older[0], s.Etcd.Bundle)}
 	} else if has == "" {
 		return plan.Plan{}, &RefusedError{"the version of etcd", "is not known, in the bundle or on the hosts: check them by `muster bundle verify` and `muster status`"}
@@ -303,7 +277,7 @@ func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 func (g Restore) etcdReads(s State) error {
 	if has := g.Manifest.EtcdVersion; s.Etcd.Bundle != "" && LaterMinor(has, s.Etcd.Bundle) {
 		return &RefusedError{"the backup", fmt.Sprintf("has data of etcd %s, which the bundle's etcd %s cannot read: "+
-			"use a bundle with etcd %[1]s, or a backup from before the upgrade of etcd", minorOf(has), s.Etcd.Bundle)}
+			"use a bundle with etcd %[1]s, or a backup from before the upgrade of etcd", query.MinorOf(has), s.Etcd.Bundle)}
 	}
 	return s.Etcd.NoBundle
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )
@@ -89,7 +90,7 @@ func (c *Cluster) watch(format string, pending func() []string) (stop func()) {
 		if seconds++; len(hosts) == 0 {
 			seconds = 0
 		} else if seconds%30 == 10 && events != nil {
-			events(Event{Kind: EventProgress, Text: fmt.Sprintf(format, ShortList(hosts))})
+			events(Event{Kind: EventProgress, Text: fmt.Sprintf(format, prose.ShortList(hosts))})
 		}
 	})
 }

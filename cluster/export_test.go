@@ -5,6 +5,8 @@ package cluster
 import (
 	"context"
 
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/inspect"
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/facts"
 )
@@ -13,7 +15,7 @@ import (
 var ObserveWith = observeWithFirewalls
 
 // VulnerabilitiesWith is Vulnerabilities with other connections and another bundle.
-var VulnerabilitiesWith = vulnerabilities
+var VulnerabilitiesWith = inspect.FindVulnerabilities
 
 // Ways returns the connections that TryPorts tries.
 func (c *Cluster) Ways(hosts ...string) []facts.Way { return c.ways(State{}, hosts) }
@@ -22,19 +24,19 @@ func (c *Cluster) Ways(hosts ...string) []facts.Way { return c.ways(State{}, hos
 func (c *Cluster) Involved(hosts ...string) []string { return c.involved(hosts) }
 
 // SurvivalOf is what Status.Survival has.
-var SurvivalOf = survival
+var SurvivalOf = health.SurvivalOf
 
 // People returns the people in lines of audit logs.
 var People = people
 
 // DiagnoseService is Cluster.Service with other connections than those of a pool.
-var DiagnoseService = diagnoseService
+var DiagnoseService = inspect.DiagnoseService
 
 // ConnectivityWith is Cluster.Connectivity with other connections than those of a pool.
-var ConnectivityWith = testConnectivity
+var ConnectivityWith = inspect.TestConnectivity
 
 // BenchWith is Cluster.Bench with other connections than those of a pool.
-var BenchWith = benchNetwork
+var BenchWith = inspect.BenchNetwork
 
 // LastChange returns the runs that an Undo is about.
 var LastChange = lastChange

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -91,7 +92,7 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 	former := s.formerControlPlanes(c.Inventory)
 	return s.revoked(phases.Cluster{
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
-		Unlisted: union(Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
+		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
 		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes,
 	}, joining)
@@ -125,7 +126,7 @@ func (Converge) installs() {}
 
 // guard leaves another cluster to preflight, which reports it with all other findings.
 func (Converge) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.renamed(inv, names(inv.Hosts)), s.adopting(), s.keepsNetwork(inv))
+	return cmp.Or(s.renamed(inv, names(inv.Hosts)), s.refuseDuringAdoption(), s.keepsNetwork(inv))
 }
 
 func (g Converge) validate(inv inventory.Inventory) error {
@@ -151,15 +152,32 @@ func (g Converge) includes(s State, t plan.Task) bool {
 	return g.Phase == "" || t.Phase == g.Phase
 }
 
+// guards returns the results of the checks without which no plan can be made, the most basic one first.
+func (g Converge) guards(c *Cluster, s State) []error {
+	inv := c.Inventory
+	return []error{
+		s.requireAnyHost(c.orAll(g.Hosts)),
+		s.refuseSecondCluster(inv),
+		s.refuseEmptyControlPlanes(c),
+		s.refuseStandby(inv),
+		s.refuseDuringRestore(),
+		s.requireKeys(inv),
+		g.refuseStoppedSite(c, s),
+		s.requireAddonsCanStart(inv),
+	}
+}
+
+// requireAnyHost returns why the hosts cannot be reached, unless one of them can.
+func (s State) requireAnyHost(hosts []string) error {
+	if len(s.remaining(hosts)) > 0 {
+		return nil
+	}
+	return s.Unreachable(hosts...)
+}
+
 func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
-	hosts := g.Hosts
-	if len(hosts) == 0 {
-		hosts = c.Names()
-	}
-	if len(s.remaining(hosts)) == 0 {
-		return plan.Plan{}, s.Unreachable(hosts...)
-	}
-	if err := cmp.Or(s.founded(c.Inventory), s.orphaned(c), s.waits(c.Inventory), s.restoring(), s.keepsKeys(c.Inventory), g.stoodDown(c, s), s.addonsStart(c.Inventory)); err != nil {
+	hosts := c.orAll(g.Hosts)
+	if err := cmp.Or(g.guards(c, s)...); err != nil {
 		return plan.Plan{}, err
 	}
 	before := s
@@ -194,7 +212,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 		return p, err
 	}
 	if len(g.Hosts) > 0 {
-		if err := s.runs(c.Inventory); err != nil {
+		if err := s.requireRunning(c.Inventory); err != nil {
 			return p, err
 		}
 	}
@@ -227,7 +245,7 @@ func (Sample) validate(inv inventory.Inventory) error {
 }
 
 func (Sample) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := s.runs(c.Inventory); err != nil {
+	if err := s.requireRunning(c.Inventory); err != nil {
 		return plan.Plan{}, err
 	}
 	p, err := sample.Plan(c.phases(s))
@@ -241,7 +259,7 @@ type PutAside struct{ Hosts []string }
 
 // guard allows any mark: only machines without one are changed.
 func (PutAside) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.adopting(), s.keepsNetwork(inv))
+	return cmp.Or(s.refuseDuringAdoption(), s.keepsNetwork(inv))
 }
 
 func (g PutAside) validate(inv inventory.Inventory) error {
@@ -269,7 +287,7 @@ type Reset struct{}
 
 // guard allows any network.
 func (Reset) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.own(inv, names(inv.Hosts)), s.adopting())
+	return cmp.Or(s.own(inv, names(inv.Hosts)), s.refuseDuringAdoption())
 }
 
 func (Reset) validate(inventory.Inventory) error { return nil }
@@ -296,11 +314,11 @@ func listed(inv inventory.Inventory, hosts []string) []error {
 }
 
 // Runs returns an error unless the inventory's cluster runs on a control plane.
-func (c *Cluster) Runs(s State) error { return s.runs(c.Inventory) }
+func (c *Cluster) Runs(s State) error { return s.requireRunning(c.Inventory) }
 
-// runs keeps the credentials of one cluster from the hosts of another: a control
+// requireRunning keeps the credentials of one cluster from the hosts of another: a control
 // plane signs for whichever cluster it has.
-func (s State) runs(inv inventory.Inventory) error {
+func (s State) requireRunning(inv inventory.Inventory) error {
 	control := names(inv.WithRole(inventory.ControlPlane))
 	if err := s.own(inv, control); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
@@ -38,12 +39,12 @@ func (s State) identified(inv inventory.Inventory, g Goal) error {
 	if g, is := g.(selfGuarded); is {
 		return g.guard(inv, s)
 	}
-	return cmp.Or(s.own(inv, names(inv.Hosts)), s.adopting(), s.keepsNetwork(inv))
+	return cmp.Or(s.own(inv, names(inv.Hosts)), s.refuseDuringAdoption(), s.keepsNetwork(inv))
 }
 
 // checkMark is identified for a command without a plan. A host whose mark cannot be read passes: it has none, or fails later.
 func checkMark(ctx context.Context, r Runner, inv inventory.Inventory, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	mark, _ := r.Run(ctx, host, "cat", facts.ClusterFile)
 	s := State{Facts: map[string]facts.Facts{host: {Mark: string(mark), Cluster: facts.ClusterOf(string(mark))}}}
@@ -73,9 +74,9 @@ func (s State) renamed(inv inventory.Inventory, hosts []string) error {
 	return errors.Join(errs...)
 }
 
-// keepsKeys returns an error if the cluster has run, and no control plane has all of its CAs and the key
+// requireKeys returns an error if the cluster has run, and no control plane has all of its CAs and the key
 // of service accounts. A plan would create new ones, which no client, token or backup matches.
-func (s State) keepsKeys(inv inventory.Inventory) error {
+func (s State) requireKeys(inv inventory.Inventory) error {
 	ran := false
 	for _, f := range s.Facts {
 		if f.Signs {

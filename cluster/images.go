@@ -7,25 +7,19 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/cluster/internal/inspect"
 	"github.com/muster-project/muster/images"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/pool"
-	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/templates"
 )
 
 // pushValidity is how long the certificate is valid with which Images changes the registry.
@@ -53,7 +47,7 @@ func (c *Cluster) Images(ctx context.Context) (images.Registry, error) {
 	return images.Registry{Host: inventory.ClusterRegistry, Transport: &http.Transport{
 		TLSClientConfig: client, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 30 * time.Second,
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			return connect(ctx, link, netip.AddrPortFrom(ips[0], 443))
+			return inspect.Connect(ctx, link, netip.AddrPortFrom(ips[0], 443))
 		},
 	}}, nil
 }
@@ -89,49 +83,3 @@ func (c *Cluster) publisher(ctx context.Context) (*tls.Config, error) {
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
 }
-
-// tunnel is a connection from a host to an address.
-type tunnel struct {
-	*ssh.Session
-	to       netip.AddrPort
-	received atomic.Bool
-}
-
-func connect(ctx context.Context, link *ssh.Conn, to netip.AddrPort) (net.Conn, error) {
-	s, err := link.Start(ctx, remote.Cmd{Argv: []string{templates.BinDir + "/muster-node", "connect", to.String()}})
-	if err != nil {
-		return nil, err
-	}
-	return &tunnel{Session: s, to: to}, nil
-}
-
-// Read and Write return the error of the host if it could not connect.
-func (t *tunnel) Read(p []byte) (int, error) {
-	n, err := t.Session.Read(p)
-	if n > 0 {
-		t.received.Store(true)
-	}
-	if errors.Is(err, io.EOF) {
-		err = t.explain(err)
-	}
-	return n, err
-}
-
-func (t *tunnel) Write(p []byte) (int, error) {
-	n, err := t.Session.Write(p)
-	return n, t.explain(err)
-}
-
-func (t *tunnel) explain(err error) error {
-	if err == nil || t.received.Load() {
-		return err
-	}
-	_ = t.Session.Wait() // it has written why
-	return fmt.Errorf("the registry does not answer (%s): `kubectl -n kube-system describe pod -l k8s-app=registry` shows why", strings.TrimSpace(t.Session.Stderr()))
-}
-
-func (t *tunnel) LocalAddr() net.Addr              { return net.TCPAddrFromAddrPort(netip.AddrPort{}) }
-func (t *tunnel) RemoteAddr() net.Addr             { return net.TCPAddrFromAddrPort(t.to) }
-func (t *tunnel) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
-func (t *tunnel) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
-func (t *tunnel) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/pki"
@@ -65,7 +66,7 @@ func indispensable(inv inventory.Inventory, gone []string, next string) error {
 }
 
 func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := cmp.Or(s.runs(c.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.requireRunning(c.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	for _, name := range g.Hosts {
@@ -78,7 +79,7 @@ func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	rest := joined.without(g.Hosts)
-	err := errors.Join(s.runs(rest.Inventory), s.revocable())
+	err := errors.Join(s.requireRunning(rest.Inventory), s.revocable())
 	if g.Dead {
 		err = errors.Join(err, s.known(c.Inventory, g.Hosts))
 	} else {
@@ -139,7 +140,7 @@ func (s State) formerRoles(inv inventory.Inventory, h inventory.Host) []inventor
 // known returns an error for each name that neither the inventory nor the running
 // cluster has.
 func (s State) known(inv inventory.Inventory, hosts []string) error {
-	running := Unlisted(inv, s.Nodes, s.Members)
+	running := query.Unlisted(inv, s.Nodes, s.Members)
 	unknown := slices.DeleteFunc(slices.Clone(hosts), func(name string) bool { return slices.Contains(running, name) })
 	var errs []error
 	for _, err := range listed(inv, unknown) {
@@ -167,7 +168,7 @@ const initFirst = "the new machine has nothing to join: `muster restore BACKUP` 
 func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := []string{g.Host}
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.Unreachable(g.Host), s.runs(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
+	if err := cmp.Or(s.Unreachable(g.Host), s.requireRunning(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
 		return plan.Plan{}, err
 	}
 	if s.Facts[g.Host].Cluster != "" {
@@ -212,10 +213,10 @@ func (g Maintain) validate(inv inventory.Inventory) error {
 func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	h, _ := c.Inventory.Host(g.Host)
 	by := c.without(union(s.outside(c.Inventory), []string{g.Host}))
-	if len(by.ControlPlanes()) == 0 || s.runs(by.Inventory) != nil {
+	if len(by.ControlPlanes()) == 0 || s.requireRunning(by.Inventory) != nil {
 		by = c // its own API server is the only one
 	}
-	if err := cmp.Or(s.runs(by.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.requireRunning(by.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	if slices.Contains(s.outside(c.Inventory), g.Host) {

@@ -8,7 +8,10 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -36,7 +39,7 @@ func (g Replace) losses(s State, _ plan.Plan) []plan.Loss {
 }
 
 func (g Restore) losses(State, plan.Plan) []plan.Loss {
-	return loss(plan.LossObjects, "all writes since "+utcMinute(g.Manifest.Created))
+	return loss(plan.LossObjects, "all writes since "+wording.UTCMinute(g.Manifest.Created))
 }
 
 func (g Recover) losses(s State, _ plan.Plan) []plan.Loss {
@@ -71,7 +74,7 @@ func (s State) lostWith(hosts []string, volumes bool) []plan.Loss {
 	if len(hosts) == 0 {
 		return nil
 	}
-	all := append(loss(plan.LossNodes, "the Node objects of "+ShortList(hosts)+", with labels that were set by hand", hosts...), s.backupsOn(hosts)...)
+	all := append(loss(plan.LossNodes, "the Node objects of "+prose.ShortList(hosts)+", with labels that were set by hand", hosts...), s.backupsOn(hosts)...)
 	if volumes {
 		all = append(all, s.VolumesOn(hosts)...)
 	}
@@ -83,13 +86,13 @@ func (s State) backupsOn(hosts []string) []plan.Loss {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return loss(plan.LossBackups, "the backups on "+ShortList(hosts), hosts...)
+	return loss(plan.LossBackups, "the backups on "+prose.ShortList(hosts), hosts...)
 }
 
 // VolumesOn returns the volumes of local-path on some hosts. Unless Assess has listed them, one loss stands for all.
 func (s State) VolumesOn(hosts []string) []plan.Loss {
 	if s.volumes == nil {
-		return loss(plan.LossVolume, "any volumes of local-path on "+ShortList(hosts), hosts...)
+		return loss(plan.LossVolume, "any volumes of local-path on "+prose.ShortList(hosts), hosts...)
 	}
 	var all []plan.Loss
 	for _, name := range hosts {
@@ -120,7 +123,7 @@ func (c *Cluster) withVolumes(ctx context.Context, s State) State {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	s.volumes = map[string][]string{}
-	err := kube.Each(fromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool), kube.Volumes, func(v kube.Volume) {
+	err := kube.Each(query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool), kube.Volumes, func(v kube.Volume) {
 		if node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef; node != "" {
 			s.volumes[node] = append(s.volumes[node], fmt.Sprintf("%s/%s (%s)", claim.Namespace, claim.Name, v.Spec.Capacity.Storage))
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
@@ -97,7 +98,7 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	if b := c.Pool.Bundle; b != nil {
 		read.Go(func() { bundled.Bundle, bundled.NoBundle = b.Etcd() }) // which unpacks the program
 	}
-	s, err := observeWithFirewalls(ctx, querying{c.Pool}, c.Inventory, c.LeaveOut, c.involved(hosts))
+	s, err := observeWithFirewalls(ctx, query.ReadOnly{Pool: c.Pool}, c.Inventory, c.LeaveOut, c.involved(hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
 	if err != nil {
@@ -135,7 +136,7 @@ func observeWithFirewalls(ctx context.Context, p hostPool, inv inventory.Invento
 	for _, f := range s.Facts {
 		joins, firewalls = joins || f.Cluster == "", firewalls || len(f.System.Firewalls) > 0
 	}
-	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.runs(inv) != nil {
+	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.requireRunning(inv) != nil {
 		return s, err
 	}
 	optional := func(h inventory.Host, err error) bool {
@@ -185,14 +186,14 @@ func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hos
 	}
 	control := with(inventory.ControlPlane)
 	var asked sync.WaitGroup
-	asked.Go(func() { s.Nodes, s.NoNodes = Nodes(ctx, inv, control, r) })
-	asked.Go(func() { s.APIServers = apiVersions(ctx, inv, control, r) })
+	asked.Go(func() { s.Nodes, s.NoNodes = query.Nodes(ctx, inv, control, r) })
+	asked.Go(func() { s.APIServers = query.APIVersions(ctx, inv, control, r) })
 	asked.Go(func() { s.Revocations, s.NoRevocations = revocations(ctx, inv, control, r) })
 	asked.Go(func() {
-		list, _ := Etcd{r, with(inventory.Etcd)}.Members(ctx)
+		list, _ := Etcd{Runner: r, Hosts: with(inventory.Etcd)}.Members(ctx)
 		s.Members = list.Members
 	})
-	asked.Go(func() { s.Etcd.Installed = Etcd{r, with(inventory.Etcd)}.installed(ctx) })
+	asked.Go(func() { s.Etcd.Installed = query.InstalledEtcd(ctx, Etcd{Runner: r, Hosts: with(inventory.Etcd)}) })
 	asked.Wait()
 }
 

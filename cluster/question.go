@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -21,7 +22,7 @@ type Question struct {
 
 // String returns the text, and a list of the first losses.
 func (q Question) String() string {
-	return strings.TrimSpace(q.Text + "\n" + listLosses("Lost:", q.Losses))
+	return strings.TrimSpace(q.Text + "\n" + wording.ListLosses("Lost:", q.Losses))
 }
 
 // Yes is an Options.Confirm that agrees to everything.
@@ -48,21 +49,6 @@ func (c *Cluster) consent(ctx context.Context, r *Result, text string) (bool, er
 	}
 	err := c.ask(ctx, *r.Question)
 	return err == nil, err
-}
-
-// listLosses returns lines with a title and the first losses, or "" if there are none.
-func listLosses(title string, losses []plan.Loss) string {
-	const most = 15
-	if len(losses) == 0 {
-		return ""
-	}
-	for _, l := range losses[:min(len(losses), most)] {
-		title += "\n  - " + l.What
-	}
-	if more := len(losses) - most; more > 0 {
-		title += fmt.Sprintf("\n  - and %d more", more)
-	}
-	return title
 }
 
 // withAddresses returns the names of hosts, with the addresses of those that the inventory has.

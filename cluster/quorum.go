@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/inventory"
@@ -41,7 +42,7 @@ func (c *Cluster) admitted(s State, hosts []string) error {
 	for i, m := range members {
 		members[i].Healthy = m.Healthy || s.Facts[m.Name].Database // the run starts it
 	}
-	_, _, silent := voters(members)
+	_, _, silent := query.Voters(members)
 	joining := c.joining(s, members, hosts)
 	if err := c.even(s, members, joining, hosts); err != nil {
 		return err
@@ -151,7 +152,7 @@ func (c *Cluster) WhileOff(s State, host string) (string, error) {
 	case len(members) < enough:
 		return fmt.Sprintf("While %s is off, etcd has no quorum: pods run on, but the API does not answer.", host), nil
 	}
-	_, _, silent := voters(members)
+	_, _, silent := query.Voters(members)
 	silent = slices.DeleteFunc(silent, func(name string) bool { return name == host })
 	return "", &RefusedError{host, fmt.Sprintf("cannot be turned off: etcd would lose its quorum, as %s is down or in maintenance: start it, or run `muster maintenance HOST off`, first", strings.Join(silent, ", "))}
 }

@@ -3,13 +3,11 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/inventory"
 	phase "github.com/muster-project/muster/phases/etcd"
@@ -83,10 +81,4 @@ func (g Recover) Lost(c *Cluster, s State) []string {
 		lost = union(lost, []string{m.Label()})
 	}
 	return slices.DeleteFunc(lost, func(name string) bool { return name == g.Host })
-}
-
-// Recovery returns whether the member of a host is a cluster of its own, and where the
-// host has the data from before.
-func (e Etcd) Recovery(ctx context.Context, host string) (etcd.Recovery, error) {
-	return runEtcd[etcd.Recovery](ctx, e.Runner, host, "what-if", "recover")
 }

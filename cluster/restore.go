@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -61,7 +62,7 @@ func (g Restore) validate(inv inventory.Inventory) error {
 // apiServer returns the version of the API servers of the backup's cluster. It is empty if
 // muster has not installed that.
 func (g Restore) apiServer() APIVersion {
-	return APIVersion{g.Manifest.Kubernetes, cmp.Or(g.Manifest.Emulated, minorOf(g.Manifest.Kubernetes))}
+	return APIVersion{g.Manifest.Kubernetes, cmp.Or(g.Manifest.Emulated, query.MinorOf(g.Manifest.Kubernetes))}
 }
 
 // readable returns an error if API servers of the inventory's version cannot read the database:
@@ -201,9 +202,9 @@ func (s State) moved(inv inventory.Inventory) State {
 	return s
 }
 
-// restoring returns an error if a restore has changed keys and was interrupted: with them, the former
+// refuseDuringRestore returns an error if a restore has changed keys and was interrupted: with them, the former
 // data would be started, or a cluster without any.
-func (s State) restoring() error {
+func (s State) refuseDuringRestore() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Facts)) {
 		if s.Facts[name].Restoring {
 			return &RefusedError{name, "has the keys of a backup, and not yet its data, as a restore was interrupted: run the same `muster restore` again"}

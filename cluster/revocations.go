@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/kube"
@@ -27,7 +28,7 @@ func revocations(ctx context.Context, inv inventory.Inventory, control []string,
 	// A list, which is empty if there is no such ConfigMap: an error always means that
 	// the answer is not known.
 	path := kube.Where(kube.In(kube.ConfigMaps, addons.RevocationsNamespace), "metadata.name="+addons.RevocationsName)
-	found, err := kube.List[json.RawMessage](fromAny(ctx, inv, control, r), path)
+	found, err := kube.List[json.RawMessage](query.FromAny(ctx, inv, control, r), path)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
@@ -66,13 +67,13 @@ func (g Rolling) validate(inv inventory.Inventory) error {
 // AssessDrains returns the state with the workloads that a drain interrupts.
 func (c *Cluster) AssessDrains(ctx context.Context, s State) (State, error) {
 	var err error
-	s.Impact.Workloads, err = upgrade.ReadWorkloads(fromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool))
+	s.Impact.Workloads, err = upgrade.ReadWorkloads(query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool))
 	return s, err
 }
 
 func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.runs(joined.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.requireRunning(joined.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	hosts, err := g.hosts(c, s)

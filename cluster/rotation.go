@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -129,7 +130,7 @@ func (s State) withoutLeftovers() State {
 
 func (g RotateCA) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := s.runs(c.Inventory); err != nil {
+	if err := s.requireRunning(c.Inventory); err != nil {
 		return p, err
 	}
 	if g.Step == TrustBoth {
@@ -223,7 +224,7 @@ func (g RotateCA) reached(c *Cluster, s State) error {
 	}
 	others := s.formerControlPlanes(c.Inventory)
 	if last {
-		others = union(others, Unlisted(c.Inventory, s.Nodes, s.Members))
+		others = union(others, query.Unlisted(c.Inventory, s.Nodes, s.Members))
 	}
 	if len(others) > 0 {
 		return &RefusedError{strings.Join(others, ", "), "is part of the cluster and would be locked out, as the inventory does not have it as what it is: add it, or remove it with `muster remove`"}
@@ -272,11 +273,4 @@ func (s State) IssuerAfter(to pki.Generation) string {
 		}
 	}
 	return ""
-}
-
-// RotationProblems returns what is wrong with the cluster and has to be corrected before the next step of
-// a rotation, one line each. A certificate that expires is a reason for a rotation, and not
-// against it.
-func (s Status) RotationProblems() []string {
-	return s.problems("certificates-end", "renewal", "backup-fails")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
 	"github.com/muster-project/muster/version"
@@ -105,7 +106,7 @@ func (e *StaleError) Error() string {
 	const most = 30
 	lines := []string{"the saved plan is out of date:"}
 	for _, c := range e.Changes[:min(len(e.Changes), most)] {
-		lines = append(lines, "  "+strings.TrimPrefix(ShortList(c.Hosts)+": "+c.What, ": "))
+		lines = append(lines, "  "+strings.TrimPrefix(prose.ShortList(c.Hosts)+": "+c.What, ": "))
 	}
 	if more := len(e.Changes) - most; more > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d more", more))

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/secrets"
@@ -24,7 +25,7 @@ func (RotateKeys) validate(inventory.Inventory) error { return nil }
 
 func (RotateKeys) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := s.runs(c.Inventory); err != nil {
+	if err := s.requireRunning(c.Inventory); err != nil {
 		return p, err
 	}
 	var err error
@@ -86,9 +87,9 @@ func (c *Cluster) Keys(ctx context.Context, s State) KeyStatus {
 
 // ask compares the file of a host with the one that its API server uses.
 func (k *ControlPlaneKeys) ask(ctx context.Context, c *Cluster, hash string) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
-	metrics, err := kubectl(ctx, c.Inventory, c.Pool, k.Host, "get", "--raw", "/metrics")
+	metrics, err := query.Kubectl(ctx, c.Inventory, c.Pool, k.Host, "get", "--raw", "/metrics")
 	if err != nil {
 		k.Error = err.Error()
 		return

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/backup/standby"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
@@ -72,9 +73,9 @@ func (c *Cluster) stage(s State) ([]plan.Task, error) {
 	return sites.Stage(c.phases(s), whole)
 }
 
-// waits returns an error if no cluster runs at a second site: a new one would begin there,
+// refuseStandby returns an error if no cluster runs at a second site: a new one would begin there,
 // with other keys and without the data of the first site.
-func (s State) waits(inv inventory.Inventory) error {
+func (s State) refuseStandby(inv inventory.Inventory) error {
 	if inv.Standby.Primary == "" {
 		return nil
 	}
@@ -113,12 +114,12 @@ func (c *Cluster) FormerNodes(s State) []string {
 			return nil
 		}
 	}
-	return Unlisted(c.Inventory, s.Nodes, s.Members)
+	return query.Unlisted(c.Inventory, s.Nodes, s.Members)
 }
 
-// stoodDown returns an error if StandDown has stopped all control planes that answer: another site
+// refuseStoppedSite returns an error if StandDown has stopped all control planes that answer: another site
 // may continue the cluster. A restore stops them, too, but not their kubelets.
-func (g Converge) stoodDown(c *Cluster, s State) error {
+func (g Converge) refuseStoppedSite(c *Cluster, s State) error {
 	stopped := false
 	for _, name := range c.ControlPlanes() {
 		f := s.Facts[name]

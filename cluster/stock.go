@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -25,7 +26,7 @@ func (c *Cluster) Stock(ctx context.Context, s State) (*Stock, error) {
 	defer cancel()
 	var stock Stock
 	for collection, count := range map[string]*int{kube.Pods: &stock.Pods, kube.Volumes: &stock.Volumes} {
-		page, err := kube.Read[kube.Page[struct{}]](fromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool), collection+"?limit=1")
+		page, err := kube.Read[kube.Page[struct{}]](query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool), collection+"?limit=1")
 		if err != nil {
 			return nil, fmt.Errorf("count the %s: %w", path.Base(collection), err)
 		}

@@ -97,7 +97,7 @@ func (c *Cluster) supportFacts(ctx context.Context, a *support.Archive) {
 
 // supportAPI reads objects and events.
 func (c *Cluster) supportAPI(ctx context.Context, a *support.Archive) {
-	from := newReader(ctx, c.Inventory, c.Pool)
+	from := c.API(ctx)
 	read := func(name, about, path string) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, fileTime, fmt.Errorf("no answer within %s", fileTime))
 		defer cancel()

@@ -10,6 +10,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
@@ -56,7 +58,7 @@ func (Undo) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	}
 	runs, err := history.Sequence(byHost, c.ControlPlanes())
 	if err != nil {
-		return s, fmt.Errorf("find the last run: %w: compare the files in /var/lib/muster/history on the hosts; to undo a change, %s", err, applyAgain)
+		return s, fmt.Errorf("find the last run: %w: compare the files in /var/lib/muster/history on the hosts; to undo a change, %s", err, wording.ApplyAgain)
 	}
 	if s.Undo.Runs = lastChange(runs); len(s.Undo.Runs) > 0 {
 		s.Undo.Hosts, err = c.Pool.Undoable(ctx, hosts, s.Undo.ids())
@@ -88,8 +90,6 @@ func lastChange(runs []history.Run) []history.Run {
 // apart are the goals whose runs no other run continues.
 var apart = []string{nameOf[Undo](), nameOf[Rolling](), nameOf[Maintain](), nameOf[PutAside](), nameOf[Sample]()}
 
-const applyAgain = "take the change out of the inventory file, and run `muster apply`"
-
 // goalReasons has why runs for a goal cannot be undone. Those for Converge, and for no goal, depend on their steps.
 var goalReasons = map[string]string{
 	goalApply:               "",
@@ -98,7 +98,7 @@ var goalReasons = map[string]string{
 	goalJoin:                "hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out",
 	goalUpgrade:             "it has changed the version of Kubernetes, which needs drains and an order of its own: `muster rollback` returns from an upgrade, and `muster apply` from a rollback",
 	goalAccept:              "the cluster may have objects now that the version before cannot read: only `muster restore` of a backup from before returns to it",
-	goalRoles:               "hosts have left the cluster and joined with other roles: " + applyAgain,
+	goalRoles:               "hosts have left the cluster and joined with other roles: " + wording.ApplyAgain,
 	nameOf[Adopt]():         "it has taken the cluster over from kubeadm: docs/operations/adopt.md has the way back",
 	nameOf[UpgradeEtcd]():   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the version before",
 	nameOf[DowngradeEtcd](): "it has downgraded etcd and its data: `muster apply` upgrades it again",
@@ -119,16 +119,6 @@ var goalReasons = map[string]string{
 }
 
 const standbyReason = "it has changed which site runs the cluster or is ready to: see docs/operations/second-site.md"
-
-// stepReasons has why steps cannot be undone.
-var stepReasons = map[step.Reason]string{
-	step.ReasonMembers:  "has changed the members of the cluster or their networks: `muster remove HOST` takes a host out; for other changes " + applyAgain,
-	step.ReasonKeys:     "has written a file with a key, a password or what looks like one, and former ones are not kept: " + applyAgain,
-	step.ReasonPrograms: "has replaced a program, which may have converted its data: run `muster apply --bundle BUNDLE` with the former bundle, and the muster of its release",
-	step.ReasonAddons:   "has changed which objects add-ons have, and these may have data: use `muster addons enable` or `muster addons disable`",
-	step.ReasonVersion:  "has changed which version the API server emulates, and it may have written data of the newer one: `muster rollback` returns from an upgrade that is not accepted",
-	step.ReasonData:     "has created an object whose deletion deletes pods or data: " + applyAgain,
-}
 
 func (Undo) validate(inventory.Inventory) error { return nil }
 
@@ -164,31 +154,13 @@ func (u UndoState) refusal() error {
 	}
 	hosts := make(map[string][]string) // by reason
 	for _, name := range slices.Sorted(maps.Keys(u.Hosts)) {
-		if reason := hostReason(u.Hosts[name]); reason != "" {
+		if reason := wording.NotUndoable(u.Hosts[name]); reason != "" {
 			hosts[reason] = append(hosts[reason], name)
 		}
 	}
 	var errs []error
 	for _, reason := range slices.Sorted(maps.Keys(hosts)) {
-		errs = append(errs, &UndoError{u.Runs[len(u.Runs)-1], "on " + ShortList(hosts[reason]) + ", " + reason})
+		errs = append(errs, &UndoError{u.Runs[len(u.Runs)-1], "on " + prose.ShortList(hosts[reason]) + ", " + reason})
 	}
 	return errors.Join(errs...)
-}
-
-func hostReason(h step.Undoable) string {
-	switch {
-	case h.Later != "":
-		return fmt.Sprintf("run %s came after it, and is not part of the same change: %s", h.Later, applyAgain)
-	case h.Obstacle != nil:
-		return fmt.Sprintf("the step %q %s", h.Obstacle.Step, cmp.Or(stepReasons[h.Obstacle.Reason], "has no inverse: "+applyAgain))
-	case h.Missing != "":
-		return fmt.Sprintf("the state before run %s is not kept any more: %s", h.Missing, applyAgain)
-	case len(h.Changed) > 0:
-		var targets []string
-		for _, t := range h.Changed {
-			targets = append(targets, t.String())
-		}
-		return ShortList(targets) + " was changed after the run, and that change would be lost: `muster plan` shows it; to overwrite it, " + applyAgain
-	}
-	return ""
 }

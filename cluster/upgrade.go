@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/all"
@@ -61,7 +63,7 @@ func (s State) Upgrades(inv inventory.Inventory) bool {
 // upgrade keeps these until it is accepted.
 func (s State) NeedsAcceptance(inv inventory.Inventory) bool {
 	for _, v := range s.servers(inv) {
-		if v.Emulated != minorOf(inv.Kubernetes) {
+		if v.Emulated != query.MinorOf(inv.Kubernetes) {
 			return true
 		}
 	}
@@ -112,7 +114,7 @@ func (c *Cluster) apiUse(ctx context.Context, s State) (map[string]apiuse.Report
 // accepts reports whether the API servers lose the APIs of an older version, to which the cluster
 // could return.
 func (g Converge) accepts(s State) bool {
-	return g.AcceptUpgrade && slices.ContainsFunc(slices.Collect(maps.Values(s.APIServers)), APIVersion.pending)
+	return g.AcceptUpgrade && slices.ContainsFunc(slices.Collect(maps.Values(s.APIServers)), query.Emulates)
 }
 
 // removed returns which clients request APIs that the API servers lose or are about to lose: with
@@ -156,7 +158,7 @@ func (g Converge) upgrade(c *Cluster, s State) (*all.Upgrade, []preflight.Findin
 		}
 		u.Nodes = append(u.Nodes, p.Host)
 		// Within a minor version, a kubelet continues with the containers of the one before.
-		if minorOf(p.Version) != minorOf(c.Inventory.Kubernetes) && s.replaceable(c.Inventory, p.Host) {
+		if query.MinorOf(p.Version) != query.MinorOf(c.Inventory.Kubernetes) && s.replaceable(c.Inventory, p.Host) {
 			u.Drained = append(u.Drained, p.Host)
 		}
 	}
@@ -191,7 +193,7 @@ func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
 func (g Converge) announce(c *Cluster, s State) (string, []preflight.Finding) {
 	u, findings, err := g.upgrade(c, s)
 	if err == nil && u == nil && g.accepts(s) {
-		return fmt.Sprintf("The API servers get the APIs of Kubernetes %s, and can no longer return to %s.", minorOf(c.Inventory.Kubernetes), s.written(c.Inventory)), findings
+		return fmt.Sprintf("The API servers get the APIs of Kubernetes %s, and can no longer return to %s.", query.MinorOf(c.Inventory.Kubernetes), s.written(c.Inventory)), findings
 	}
 	if err != nil || u == nil {
 		return "", nil
@@ -203,7 +205,7 @@ func (g Converge) announce(c *Cluster, s State) (string, []preflight.Finding) {
 	from = slices.DeleteFunc(from, func(v string) bool { return v == c.Inventory.Kubernetes })
 	var parts []string
 	if servers := s.changing(c.Inventory, upgrade.APIServer); len(servers) > 1 {
-		parts = append(parts, fmt.Sprintf("the API servers of %s, one after the other", ShortList(servers)))
+		parts = append(parts, fmt.Sprintf("the API servers of %s, one after the other", prose.ShortList(servers)))
 	} else if len(servers) == 1 {
 		parts = append(parts, "the API server of "+servers[0])
 	}
@@ -261,16 +263,7 @@ func nodesInTurn(u *all.Upgrade) string {
 	if len(u.Drained) == 0 {
 		drained = ", whose pods continue"
 	}
-	return what + ShortList(u.Nodes) + drained
-}
-
-// ShortList names the first of many hosts.
-func ShortList(names []string) string {
-	const most = 5
-	if more := len(names) - most; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return what + prose.ShortList(u.Nodes) + drained
 }
 
 // changeTo names a change of the version in errors.
@@ -306,10 +299,10 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 
 // newer returns an error if the cluster cannot be upgraded to the version of the inventory.
 func (s State) newer(inv inventory.Inventory) error {
-	servers, want := s.servers(inv), minorOf(inv.Kubernetes)
+	servers, want := s.servers(inv), query.MinorOf(inv.Kubernetes)
 	hosts := slices.Sorted(maps.Keys(servers))
 	for _, host := range hosts {
-		if v := servers[host]; v.pending() && v.Emulated == want {
+		if v := servers[host]; query.Emulates(v) && v.Emulated == want {
 			return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s with the APIs of %s, so that the last upgrade can be undone: "+
 				"`muster rollback` does that, and no data are lost", v.Version, v.Emulated)}
 		}
@@ -321,7 +314,7 @@ func (s State) newer(inv inventory.Inventory) error {
 		return err
 	}
 	for _, host := range hosts {
-		if v := servers[host]; v.pending() && minorOf(v.Version) != want {
+		if v := servers[host]; query.Emulates(v) && query.MinorOf(v.Version) != want {
 			return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s with the APIs of %s, so that the last upgrade can be undone: "+
 				"accept that first, by `muster apply --accept-upgrade` with `kubernetes: %[1]s` in the inventory", v.Version, v.Emulated)}
 		}
@@ -356,12 +349,12 @@ func (s State) continues(inv inventory.Inventory) error {
 		return nil
 	}
 	return &RefusedError{"the cluster", fmt.Sprintf("cannot change to Kubernetes %s, as no API server answers: repair it first: set `kubernetes: %s` and run `muster apply`",
-		inv.Kubernetes, latest(current))}
+		inv.Kubernetes, query.Latest(current))}
 }
 
 // Accepted returns an error if the API servers have accepted a later minor version than that of the inventory.
 func (s State) Accepted(inv inventory.Inventory) error {
-	if written := s.written(inv); later(written, minorOf(inv.Kubernetes)) {
+	if written := s.written(inv); query.Later(written, query.MinorOf(inv.Kubernetes)) {
 		return &RefusedError{"the cluster", fmt.Sprintf("has accepted Kubernetes %s, and only a restore returns it to %s", written, inv.Kubernetes)}
 	}
 	return nil
@@ -377,7 +370,7 @@ func (s State) older(inv inventory.Inventory) error {
 	for _, v := range s.servers(inv) {
 		current = append(current, v.Version)
 	}
-	if has := latest(current); has != "" && later(inv.Kubernetes, has) {
+	if has := query.Latest(current); has != "" && query.Later(inv.Kubernetes, has) {
 		return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s, and %s is no earlier version: set `kubernetes: %[2]s` and run `muster apply`, which upgrades it",
 			has, inv.Kubernetes)}
 	}

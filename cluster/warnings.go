@@ -13,9 +13,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -40,7 +42,7 @@ const eventsInterval = 10 * time.Second
 func (c *Cluster) nodeWarnings(ctx context.Context) nodeEvents {
 	ctx, cancel := context.WithTimeout(ctx, eventsInterval)
 	defer cancel()
-	found, _ := firstAnswer(ctx, c.ControlPlanes(), func(ctx context.Context, host string) (nodeEvents, error) {
+	found, _ := query.First(ctx, c.ControlPlanes(), func(ctx context.Context, host string) (nodeEvents, error) {
 		return readWarnings(ctx, connectedAPI{c, host})
 	})
 	return found
@@ -94,7 +96,7 @@ func (e nodeEvents) of(nodes ...string) []string {
 	texts := slices.Sorted(maps.Keys(with))
 	var lines []string
 	for _, text := range texts[:min(len(texts), most)] {
-		of := ShortList(with[text])
+		of := prose.ShortList(with[text])
 		if !strings.HasPrefix(of, podPrefix) {
 			of = "node " + of
 		}

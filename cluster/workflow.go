@@ -118,12 +118,18 @@ func (c *Cluster) planned(ctx context.Context, s State, g Goal) (r Result, err e
 	return r, err
 }
 
+// surveyForInstall is survey for a goal that installs programs, and so needs a key for backups.
+func (c *Cluster) surveyForInstall(ctx context.Context, hosts ...string) (State, error) {
+	s, err := c.survey(ctx, hosts...)
+	if err != nil {
+		return s, err
+	}
+	return s, c.chooseBackupKey(s, !c.Options.DryRun)
+}
+
 // prepare plans a goal that installs programs on the named hosts, or all.
 func (c *Cluster) prepare(ctx context.Context, g Goal, hosts ...string) (Result, error) {
-	s, err := c.survey(ctx, hosts...)
-	if err == nil {
-		err = c.chooseBackupKey(s, !c.Options.DryRun)
-	}
+	s, err := c.surveyForInstall(ctx, hosts...)
 	if err != nil {
 		return Result{}, err
 	}

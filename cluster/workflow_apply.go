@@ -45,12 +45,16 @@ func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (R
 }
 
 func (c *Cluster) install(ctx context.Context, g Converge) (Result, error) {
-	r, err := c.apply(ctx, change{Converge: g, installs: true})
-	if !r.Done {
-		return r, err
+	return c.apply(ctx, change{Converge: g, installs: true})
+}
+
+// verifyInstall tests a pod on each node of an install or a join.
+func (c *Cluster) verifyInstall(ctx context.Context, before State, g change) error {
+	if !g.installs {
+		return nil
 	}
 	defer c.watch("testing pods on %s", func() []string { return c.orAll(g.Hosts) })()
-	pods, failed := c.TestPods(ctx, r.Before, PodTest{
+	pods, failed := c.TestPods(ctx, before, PodTest{
 		Hosts: g.Hosts, Timeout: c.healthTimeout(), Report: func(fault string) { c.emit(EventProgress, "pods do not work yet: "+fault) },
 	})
 	if len(pods.Passed) > 0 && failed == nil {
@@ -59,7 +63,7 @@ func (c *Cluster) install(ctx context.Context, g Converge) (Result, error) {
 	if pods.Untested != "" && failed == nil {
 		c.emit(EventProgress, "pods were not tested: "+pods.Untested)
 	}
-	return r, errors.Join(failed, err)
+	return failed
 }
 
 // ApplyOptions are the options of Apply.
@@ -74,7 +78,8 @@ type ApplyOptions struct {
 // Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
 // Without Drain.Timeout it refuses changes for which pods have to move.
 func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
-	if c.start(Absent); o.All {
+	c.start(Absent)
+	if o.All {
 		c.LeaveOut = nil
 	}
 	if o.Saved != nil {
@@ -98,14 +103,25 @@ type change struct {
 	begin    func(plan.Plan) error // is called after all checks and questions; may be nil
 }
 
+// apply has the stages of Init, Join and Apply.
 func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g.Converge)); err != nil {
 		return Result{}, err
 	}
-	r, err := c.prepareChange(ctx, g, false)
+
+	// Observe.
+	s, err := c.surveyForInstall(ctx, g.Hosts...)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+
+	// Check and plan; see Converge.guards.
+	r, err := c.planChange(ctx, s, g, false)
 	if err != nil {
 		return r, unchanged(err)
 	}
+
+	// Confirm.
 	if err := c.reviewChange(ctx, r, g); err != nil {
 		return r, err
 	}
@@ -113,17 +129,27 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 		r.Question = &Question{Text: "All checks have passed.", Losses: r.Plan.Losses}
 		return r, nil
 	}
+
+	// Run.
+	r, err = c.runChange(ctx, r, g)
+	if err != nil {
+		return r, err
+	}
+	c.warnUnlisted(r.Before)
+
+	// Verify.
+	return r, errors.Join(c.verifyInstall(ctx, r.Before, g), LeftOut(r.Plan))
+}
+
+// runChange runs the plan of a change. An upgrade of etcd is a run of its own, after which the change is planned again.
+func (c *Cluster) runChange(ctx context.Context, r Result, g change) (_ Result, err error) {
 	var etcd Result
 	if c.UpgradesEtcd(r.Before, g.Converge) {
 		if etcd, err = c.reach(ctx, r.Before, UpgradeEtcd{}); err != nil {
 			return etcd, errors.Join(err, errors.New("the upgrade of etcd is not complete: `muster apply` continues it, and `muster rollback --etcd BUNDLE` undoes it"))
 		}
 		c.note(fmt.Sprintf("All members have etcd %s.", r.Before.Etcd.Bundle))
-		confirmed := Reinstalls(r.Plan)
-		if r, err = c.prepareChange(ctx, g, true); err == nil && Reinstalls(r.Plan) != confirmed {
-			err = errors.New("other hosts would lose a role now: run the same command again")
-		}
-		if err != nil {
+		if r, err = c.planAgain(ctx, r.Plan, g); err != nil {
 			return r, fmt.Errorf("etcd was upgraded, and the other changes have not begun: %w", err)
 		}
 	}
@@ -133,13 +159,25 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	if err != nil {
 		return r, errors.Join(err, LeftOut(r.Plan), c.Unfinished(r.Before, g.Converge))
 	}
-	c.warnUnlisted(r.Before)
-	return r, LeftOut(r.Plan)
+	return r, nil
 }
 
-// prepareChange plans a change. The hosts stay locked from the comparison with a saved plan to the end of the run.
-func (c *Cluster) prepareChange(ctx context.Context, g change, begun bool) (Result, error) {
-	r, err := c.prepare(ctx, g.Converge, g.Hosts...)
+// planAgain plans the rest of a change, which may reinstall only the hosts of the confirmed plan.
+func (c *Cluster) planAgain(ctx context.Context, confirmed plan.Plan, g change) (Result, error) {
+	s, err := c.surveyForInstall(ctx, g.Hosts...)
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := c.planChange(ctx, s, g, true)
+	if err == nil && Reinstalls(r.Plan) != Reinstalls(confirmed) {
+		err = errors.New("other hosts would lose a role now: run the same command again")
+	}
+	return r, err
+}
+
+// planChange plans a change. The hosts stay locked from the comparison with a saved plan to the end of the run.
+func (c *Cluster) planChange(ctx context.Context, s State, g change, begun bool) (Result, error) {
+	r, err := c.planned(ctx, s, g.Converge)
 	if err == nil && g.running {
 		err = c.Runs(r.Before)
 	}

@@ -122,7 +122,7 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 	}
 	if c.Options.DryRun {
 		return Result{Before: s, Question: &Question{Text: fmt.Sprintf("Cluster %s runs at this site already. This completes it, and removes the nodes of the first site: %s.",
-			c.Inventory.Cluster, cmp.Or(ShortList(c.FormerNodes(s)), "none"))}}, nil
+			c.Inventory.Cluster, cmp.Or(prose.ShortList(c.FormerNodes(s)), "none"))}}, nil
 	}
 	c.note(fmt.Sprintf("cluster %s runs at this site already: completing it", c.Inventory.Cluster))
 	return c.complete(ctx, o, func() (Result, error) { return c.applyRestored(ctx, o.Ignore) })
@@ -160,7 +160,7 @@ func (c *Cluster) removeFormerNodes(ctx context.Context, ignore []string) error 
 	if err != nil {
 		return err
 	}
-	c.note("removing the nodes of the first site, so that their pods start here: " + ShortList(nodes))
+	c.note("removing the nodes of the first site, so that their pods start here: " + prose.ShortList(nodes))
 	// Volumes of local-path stay at the first site, and must not keep the second from starting.
 	if r, err = c.planRemoval(ctx, Remove{Hosts: union(nodes, nil), Dead: true, Drain: leave.Drain{DeleteLocalData: true}}); err == nil {
 		_, err = c.runRemoval(ctx, r)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
@@ -45,7 +47,7 @@ func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
 	c.warnLeftOut(s)
 	r, err := c.planned(ctx, s, g)
 	if ready := slices.DeleteFunc(slices.Clone(g.Hosts), func(name string) bool { return !s.Nodes[name].Ready() }); err == nil && g.Dead && len(ready) > 0 {
-		c.warn("still Ready, and removed only if that ends within two minutes: " + ShortList(ready))
+		c.warn("still Ready, and removed only if that ends within two minutes: " + prose.ShortList(ready))
 	}
 	return r, err
 }
@@ -66,7 +68,7 @@ func (c *Cluster) removalQuestion(s State, g Remove) string {
 		question += " It deletes the volumes of local-path there, with their data."
 	}
 	if !g.Drain.DeleteLocalData {
-		question += "\n" + listLosses("Without --delete-local-data, it stops at these unless their claims are deleted:", s.VolumesOn(g.Hosts))
+		question += "\n" + wording.ListLosses("Without --delete-local-data, it stops at these unless their claims are deleted:", s.VolumesOn(g.Hosts))
 	}
 	return strings.TrimSpace(question)
 }
@@ -178,6 +180,6 @@ func (c *Cluster) warnRolling(s State, g Rolling, p plan.Plan) {
 		}
 	}
 	if kept := g.KeptPods(c, p); len(kept) > 0 {
-		c.warn(fmt.Sprintf("no other node can take the pods of %s: they end with the reboot, and start again after it", ShortList(kept)))
+		c.warn(fmt.Sprintf("no other node can take the pods of %s: they end with the reboot, and start again after it", prose.ShortList(kept)))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
@@ -96,7 +98,7 @@ func (c *Cluster) announce(s State, g Converge) {
 
 // NoteLosses sends events with what a plan destroys, and with what the inventory takes away from the one that was applied last.
 func (c *Cluster) NoteLosses(s State, p plan.Plan) {
-	c.note(listLosses("Lost by this change:", p.Losses))
+	c.note(wording.ListLosses("Lost by this change:", p.Losses))
 	c.noteApplied(s.Applied)
 }
 
@@ -122,13 +124,7 @@ func (c *Cluster) noteApplied(a *Applied) {
 }
 
 func (c *Cluster) warnUnlisted(s State) {
-	for _, name := range Unlisted(c.Inventory, s.Nodes, s.Members) {
-		c.warn(UnlistedWarning(name))
+	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
+		c.warn(wording.UnlistedWarning(name))
 	}
-}
-
-// UnlistedWarning returns what to do about a host that the inventory lacks: it runs on, and no command looks after it.
-func UnlistedWarning(host string) string {
-	return fmt.Sprintf("%s is part of the cluster and not in the inventory: add it to the file again, and `muster remove %[1]s` takes it out of the cluster;"+
-		" if its machine will never answer, `muster remove --dead %[1]s` does", host)
 }

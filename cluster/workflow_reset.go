@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/internal/userdir"
 	"github.com/muster-project/muster/pki"
@@ -45,8 +46,8 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 		r.Plan.Losses = slices.DeleteFunc(r.Plan.Losses, func(l plan.Loss) bool { return l.Kind == plan.LossBackups })
 		c.warn((&Backup{Entry: backup.Entry{Recipients: s.BackupRecipients()}}).KeyWarning(keys))
 	}
-	if unlisted := Unlisted(c.Inventory, s.Nodes, s.Members); len(unlisted) > 0 {
-		c.warn(fmt.Sprintf("%s lacks hosts of the cluster, which are not reset: %s", c.File, ShortList(unlisted)))
+	if unlisted := query.Unlisted(c.Inventory, s.Nodes, s.Members); len(unlisted) > 0 {
+		c.warn(fmt.Sprintf("%s lacks hosts of the cluster, which are not reset: %s", c.File, prose.ShortList(unlisted)))
 	}
 	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, nil, err
@@ -88,7 +89,7 @@ func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (s
 		backups = fmt.Sprintf("Its backups are saved in %s first; they have neither images nor the content of volumes.", dir)
 	}
 	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, the volumes of local-path included: %s.\n%s\n%s",
-		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), ShortList(c.withAddresses(c.Names())), serves, backups), nil
+		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Names())), serves, backups), nil
 }
 
 // notReset returns an error for each host that a reset left out.

@@ -44,7 +44,7 @@ func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Rep
 	}
 	c.warn(Disruption(r.Before, r.Plan))
 	if partial != nil {
-		c.warn("whether the run can be undone on " + ShortList(r.Plan.LeftOut) + " is not known")
+		c.warn("whether the run can be undone on " + prose.ShortList(r.Plan.LeftOut) + " is not known")
 	}
 	if ok, err := c.consent(ctx, &r, "This undoes "+prose.Plural(len(r.Before.Undo.Runs), "run")+"."); !ok {
 		return r, err

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/etcd"
+	words "github.com/muster-project/muster/internal/prose"
 )
 
 // allHostsTime is how long a reading is current that connects to all hosts.
@@ -158,7 +159,7 @@ func releasesPage(r *request) {
 			case used[one.Artifact] > 1:
 				how = is(warn, "in use, beside another")
 			}
-			rows = append(rows, []cell{text(one.Artifact), text(cmp.Or(one.Version, "unknown")), how, prose(cluster.ShortList(one.InUse)), prose(cluster.ShortList(one.Kept))})
+			rows = append(rows, []cell{text(one.Artifact), text(cmp.Or(one.Version, "unknown")), how, prose(words.ShortList(one.InUse)), prose(words.ShortList(one.Kept))})
 		}
 		r.table(s, "Program, Version, State, In use on, Kept on", rows, found.warn(s, "No programs are installed."))
 	})

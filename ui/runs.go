@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster"
+	words "github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan/history"
 )
 
@@ -64,7 +64,7 @@ func runPage(r *request) {
 		s.tile("Outcome", outcome(run), "")
 		s.tile("Begun", text(ago(run.Begun, s.at)), date(run.Begun))
 		s.tile("Took", text(seconds(run.Seconds)), fmt.Sprintf("%d tasks", len(run.Tasks)))
-		s.tile("Changes", text(run.Changed), cluster.ShortList(run.Hosts))
+		s.tile("Changes", text(run.Changed), words.ShortList(run.Hosts))
 		s.tile("Operator", text(run.Operator), "muster "+run.Version)
 		if run.Shortened {
 			s.note(warn, "The record lacks some tasks, as its size is limited. The critical path may have been another one.")

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/fleet"
+	words "github.com/muster-project/muster/internal/prose"
 )
 
 // status is current for longer than other sources, as it starts a pod on each node.
@@ -113,7 +114,7 @@ func versions(st cluster.Status) cell {
 		return is(unknown, "unknown")
 	}
 	slices.Sort(all)
-	return text(cluster.ShortList(slices.Compact(all)))
+	return text(words.ShortList(slices.Compact(all)))
 }
 
 func survives(st cluster.Status) cell {
@@ -173,7 +174,7 @@ func overviewPage(r *request) {
 			s.Map = append(s.Map, cell{Text: h.Name + ": " + how.Text, URL: r.to("host", "host", h.Name), State: how.State})
 		}
 		if len(st.Unlisted) > 0 {
-			s.note(warn, "The cluster has hosts that the inventory does not have: "+cluster.ShortList(st.Unlisted))
+			s.note(warn, "The cluster has hosts that the inventory does not have: "+words.ShortList(st.Unlisted))
 		}
 		findings(s, st.Hosts)
 		var rows [][]cell

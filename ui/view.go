@@ -14,9 +14,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"github.com/dustin/go-humanize"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/internal/mask"
+	words "github.com/muster-project/muster/internal/prose"
 )
 
 // view is what templates/page.html shows. It has only plain text, which the template escapes.
@@ -140,7 +140,7 @@ func (s *section) note(st state, title string, lines ...string) {
 
 // finding adds a finding about some hosts, or none.
 func (s *section) finding(st state, hosts []string, f diagnose.Finding) {
-	parts := slices.DeleteFunc([]string{cluster.ShortList(hosts), f.Link, f.Says}, func(part string) bool { return part == "" })
+	parts := slices.DeleteFunc([]string{words.ShortList(hosts), f.Link, f.Says}, func(part string) bool { return part == "" })
 	s.note(st, strings.Join(parts, ": "), f.Evidence...)
 	n := &s.Notes[len(s.Notes)-1]
 	for rest := clean(f.Remedy); rest != ""; {

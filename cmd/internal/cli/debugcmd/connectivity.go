@@ -15,7 +15,6 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
@@ -114,7 +113,7 @@ func printConnectivity(out io.Writer, r connectivity.Report) error {
 	}
 	var parts []string
 	for _, f := range r.Findings {
-		parts = append(parts, render.FindingText(cluster.ShortList(f.Nodes), f.Finding))
+		parts = append(parts, render.FindingText(prose.ShortList(f.Nodes), f.Finding))
 	}
 	_, err := io.WriteString(out, below+strings.Join(parts, "\n"))
 	return err

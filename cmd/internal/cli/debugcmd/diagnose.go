@@ -107,7 +107,7 @@ func printService(out io.Writer, r service.Report) error {
 	var below strings.Builder
 	printServiceNodes(&below, r.Nodes)
 	for i, f := range r.Findings {
-		about := cluster.ShortList(f.Nodes)
+		about := prose.ShortList(f.Nodes)
 		if i == 0 {
 			about = strings.TrimSuffix(diagnose.FirstBroken+about, ": ")
 		}
@@ -137,7 +137,7 @@ func printServiceNodes(out io.Writer, nodes []service.Node) {
 		t := console.NewTable(out)
 		t.AppendHeader(table.Row{"NODE", "DNS", "PROXIER", "CLUSTERIP", "NODEPORT", "ENDPOINTS", "FROM A POD"})
 		for _, n := range rows {
-			t.AppendRow(table.Row{cluster.ShortList(with[n]), countText(n.DNS), countText(n.Proxier), countText(n.ClusterIP), countText(n.NodePort), countText(n.Endpoints), countText(n.FromPod)})
+			t.AppendRow(table.Row{prose.ShortList(with[n]), countText(n.DNS), countText(n.Proxier), countText(n.ClusterIP), countText(n.NodePort), countText(n.Endpoints), countText(n.FromPod)})
 		}
 		t.SetColumnConfigs([]table.ColumnConfig{{Number: 1, WidthMax: 14, WidthMaxEnforcer: prose.Fill}})
 		t.Render()
@@ -209,7 +209,7 @@ func printStuckObjects(out io.Writer, r stuck.Report) error {
 			names = append(names, o.String())
 		}
 		f.Link = "" // the objects say it
-		parts = append(parts, render.FindingText(cluster.ShortList(names), f.Finding))
+		parts = append(parts, render.FindingText(prose.ShortList(names), f.Finding))
 	}
 	if len(r.Findings) == 0 {
 		parts = append(parts, "Nothing is stuck.\n")

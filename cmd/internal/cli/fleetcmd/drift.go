@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/cli/statuscmd"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 type fleetDriftOptions struct {
@@ -87,7 +88,7 @@ func printDrifts(out io.Writer, all []fleet.Answer[statuscmd.DriftJSON]) error {
 			if len(names) == 0 {
 				return "-"
 			}
-			return cluster.ShortList(names)
+			return prose.ShortList(names)
 		}
 		t.AppendRow(table.Row{a.Name, hosts(slices.Sorted(maps.Keys(a.Value.Drifted))), hosts(slices.Sorted(maps.Keys(a.Value.Unknown)))})
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/errtree"
@@ -32,7 +31,7 @@ type clusterError struct {
 	err      error
 }
 
-func (e *clusterError) Error() string { return cluster.ShortList(e.clusters) + ": " + e.err.Error() }
+func (e *clusterError) Error() string { return prose.ShortList(e.clusters) + ": " + e.err.Error() }
 func (e *clusterError) Unwrap() error { return e.err }
 
 // fleetError has the errors of several clusters.

@@ -89,7 +89,7 @@ func (r *fleetRun) log(c fleet.Cluster) string { return filepath.Join(r.logs, c.
 func (r *fleetRun) Begins(n int, w fleet.Wave) {
 	name := fmt.Sprintf("wave %d of %d (%s)", n+1, len(r.Waves), w.Name)
 	r.progress.Does(name)
-	r.progress.Line(name + ": " + cluster.ShortList(strings.Split(clusterNames(w.Clusters), ", ")))
+	r.progress.Line(name + ": " + prose.ShortList(strings.Split(clusterNames(w.Clusters), ", ")))
 }
 
 // Ended is explained at fleet.Events.

@@ -77,10 +77,10 @@ func (d *description) tasks(equal []plan.TaskReport) {
 	title := string(first.Task.ID())
 	about := hostsOf(equal, plan.Task.About)
 	if len(about) > 1 {
-		title += ", and the same for " + cluster.ShortList(about[1:])
+		title += ", and the same for " + prose.ShortList(about[1:])
 	}
 	if len(about) < len(equal) { // several hosts do it for the same one
-		title += ", on " + cluster.ShortList(hostsOf(equal, func(t plan.Task) string { return t.Host }))
+		title += ", on " + prose.ShortList(hostsOf(equal, func(t plan.Task) string { return t.Host }))
 	}
 	fmt.Fprintln(d, prose.Fold(title, d.columns))
 	for i, e := range first.Pending {
@@ -119,7 +119,7 @@ func (d *description) differences(equal []plan.TaskReport, i int) {
 	for _, s := range order[:min(len(order), mostDifferences)] {
 		tasks := bySignature[s]
 		if len(tasks) < len(equal) {
-			fmt.Fprintf(d, "    on %s:\n", cluster.ShortList(hostsOf(tasks, plan.Task.About)))
+			fmt.Fprintf(d, "    on %s:\n", prose.ShortList(hostsOf(tasks, plan.Task.About)))
 		}
 		if before, shown := d.shown[s]; shown {
 			fmt.Fprintf(d, "      (as in %s)\n", before)

@@ -82,7 +82,7 @@ func Together(findings []preflight.Finding) []preflight.Finding {
 		hosts[f] = append(hosts[f], name)
 	}
 	for i, f := range kinds {
-		kinds[i].Host = cluster.ShortList(hosts[f])
+		kinds[i].Host = prose.ShortList(hosts[f])
 	}
 	return kinds
 }
@@ -103,7 +103,7 @@ func PodFaults(e *cluster.PodsError) string {
 				continue
 			}
 			if len(hosts) > 1 {
-				f.Evidence = append(slices.Clip(f.Evidence), "also on "+cluster.ShortList(hosts[1:]))
+				f.Evidence = append(slices.Clip(f.Evidence), "also on "+prose.ShortList(hosts[1:]))
 			}
 			text.WriteString("\n" + FindingText(h.Name, f))
 			delete(with, f.Fault)

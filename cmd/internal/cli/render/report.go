@@ -116,7 +116,7 @@ func Seconds(d time.Duration) float64 {
 func DescribeRun(r history.Run) string {
 	changes := "no change"
 	if r.Changed > 0 {
-		changes = prose.Plural(r.Changed, "change") + " on " + cluster.ShortList(r.Hosts)
+		changes = prose.Plural(r.Changed, "change") + " on " + prose.ShortList(r.Hosts)
 	}
 	took := time.Duration(r.Seconds * float64(time.Second)).Round(100 * time.Millisecond)
 	return fmt.Sprintf("%s  %-10s  %s\n  %s by %s, %s: %s", r.ID, r.Outcome, r.Command, r.Begun.UTC().Format("2006-01-02 15:04"), r.Operator, took, changes)

@@ -97,7 +97,7 @@ func printDrift(out io.Writer, d DriftJSON) error {
 		others[reason] = append(others[reason], name)
 	}
 	for _, what := range slices.Sorted(maps.Keys(others)) {
-		fmt.Fprintln(&text, prose.Fold(cluster.ShortList(others[what])+": "+what, console.Columns(out)))
+		fmt.Fprintln(&text, prose.Fold(prose.ShortList(others[what])+": "+what, console.Columns(out)))
 	}
 	if d.Err() == nil {
 		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, prose.Plural(d.Hosts, "host"))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
@@ -97,7 +96,7 @@ func readRecords(ctx context.Context, c *session.Session, id string) ([]history.
 type unreadError struct{ hosts []string }
 
 func (e *unreadError) Error() string {
-	return "the records of " + cluster.ShortList(e.hosts) + " could not be read: runs and changes may be missing"
+	return "the records of " + prose.ShortList(e.hosts) + " could not be read: runs and changes may be missing"
 }
 
 // ExitCode is that of hosts that were left out.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
@@ -32,7 +33,7 @@ func (c *Cluster) Units(ctx context.Context, host string) ([]Unit, error) {
 	return unitsOn(ctx, c.Pool, host, services.Units(services.On(c.Inventory, h)))
 }
 
-func unitsOn(ctx context.Context, r Runner, host string, names []string) ([]Unit, error) {
+func unitsOn(ctx context.Context, r query.Runner, host string, names []string) ([]Unit, error) {
 	out, err := r.Run(ctx, host, append([]string{"systemctl", "show", "--property=LoadState,ActiveState,SubState,StateChangeTimestamp,NRestarts,MemoryCurrent"}, names...)...)
 	if err != nil {
 		return nil, fmt.Errorf("read the units of %s: %w", host, err)
@@ -59,7 +60,7 @@ func unitsOn(ctx context.Context, r Runner, host string, names []string) ([]Unit
 	return all, nil
 }
 
-// Journal returns the last lines that a unit has logged on a host. For a timer they are those of its service.
+// Journal returns the last lines that a unit has logged on a host.
 func (c *Cluster) Journal(ctx context.Context, host, unit string, lines int) (string, error) {
 	if name, ok := strings.CutSuffix(unit, ".timer"); ok {
 		unit = name + ".service"
@@ -79,13 +80,8 @@ type Release struct {
 	InUse, Kept []string
 }
 
-// Releases returns what the hosts have, sorted by artifact and version. The errors are those of the hosts that did
-// not answer.
-func (c *Cluster) Releases(ctx context.Context) ([]Release, []*pool.HostError) {
-	return releasesOn(ctx, c.Pool, c.Names())
-}
-
-func releasesOn(ctx context.Context, r Runner, hosts []string) ([]Release, []*pool.HostError) {
+// Releases returns the versions that hosts have.
+func Releases(ctx context.Context, r query.Runner, hosts []string) ([]Release, []*pool.HostError) {
 	listings, errs := make([][]byte, len(hosts)), make([]error, len(hosts))
 	var asked sync.WaitGroup
 	for i, host := range hosts {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -13,9 +13,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// InPod runs a program of a pod's host in the network of the pod, and copies its output to out. The
-// end of what it writes to its standard error is written to errOut when it has ended. Without a
-// program, InPod writes the pod's packets in the format of pcap, until ctx ends.
+// InPod runs a program of a pod's host in the network of the pod, and copies its output to out.
 func (c *Cluster) InPod(ctx context.Context, namespace, name string, out, errOut io.Writer, argv ...string) error {
 	pod, err := runningPod(ctx, newReader(ctx, c.Inventory, c.Pool), namespace, name)
 	if err != nil {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube"
@@ -40,7 +41,7 @@ func (l *look) runningKubelets() []string {
 // unreachedKubelets has each API server connect to the kubelet of each node, as for `kubectl logs`, and
 // returns the failures by node. A node is ready without that: it only needs the other direction.
 func (l *look) unreachedKubelets(ctx context.Context, nodes []string) map[string][]string {
-	agents, ok := l.hosts.(getter)
+	agents, ok := l.hosts.(query.Getter)
 	if !ok {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (l *look) unreachedKubelets(ctx context.Context, nodes []string) map[string
 	requests.SetLimit(kubeletsAtOnce)
 	begun := time.Now()
 	for _, node := range nodes {
-		if time.Since(begun) > podTime { // hundreds have timed out, and are reported
+		if time.Since(begun) > query.PodTimeout { // hundreds have timed out, and are reported
 			break
 		}
 		for server := range l.servers {
@@ -69,7 +70,7 @@ func (l *look) unreachedKubelets(ctx context.Context, nodes []string) map[string
 }
 
 // reachKubelet returns nil also if the control plane cannot be asked, which other findings report.
-func (l *look) reachKubelet(ctx context.Context, agents getter, server, node string) error {
+func (l *look) reachKubelet(ctx context.Context, agents query.Getter, server, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeletTimeout)
 	defer cancel()
 	_, err := agents.Get(ctx, server, l.cluster.AsAdmin(), kube.Nodes+"/"+node+"/proxy/healthz/ping")

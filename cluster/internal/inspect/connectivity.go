@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"cmp"
@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -29,16 +32,8 @@ type connected interface {
 	EndPod(ctx context.Context, host string) error
 }
 
-// Connectivity tests connections between the named nodes, or between all. Each tries as many others
-// as peers says; 0 is all in small clusters. With underlay the test pods have addresses of the machines'
-// network, which is an error in a cluster without those.
-func (c *Cluster) Connectivity(ctx context.Context, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
-	// A slow host must not spend podTime on the start of its muster-node. Later calls return the errors.
-	_ = c.Pool.Reach(ctx, c.involved(nodes))
-	return testConnectivity(ctx, c.Inventory, c.Pool, nodes, peers, underlay)
-}
-
-func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connected, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
+// TestConnectivity tests connections between nodes.
+func TestConnectivity(ctx context.Context, inv inventory.Inventory, hosts connected, nodes []string, peers int, underlay bool) (connectivity.Report, error) {
 	cluster := phases.Cluster{Inventory: inv}
 	dns, err := cluster.ServiceIP(phases.DNSIndex)
 	if err != nil {
@@ -51,7 +46,7 @@ func testConnectivity(ctx context.Context, inv inventory.Inventory, hosts connec
 		}
 	}
 	if len(wanted.Nodes) == 0 {
-		return connectivity.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", ShortList(nodes))
+		return connectivity.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", prose.ShortList(nodes))
 	}
 	n := newNetwork(inv, hosts)
 	if underlay {
@@ -72,7 +67,7 @@ type network struct {
 	// reserved has addresses for test pods; it is nil if they get those of the pod network.
 	reserved chan connectivity.Reservation
 	creators []string // the control planes that were asked to create something
-	created  apiPods
+	created  health.APIPods
 
 	mu    sync.Mutex
 	nodes map[netip.Addr]string // of the test pods
@@ -122,7 +117,7 @@ func (n *network) cni() string {
 func (n *network) create(ctx context.Context, do func(ctx context.Context, on string) error) error {
 	var errs []error
 	for _, h := range n.cluster.WithRole(inventory.ControlPlane) {
-		limited, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("no answer within %s", askTime))
+		limited, cancel := context.WithTimeoutCause(ctx, query.Timeout, fmt.Errorf("no answer within %s", query.Timeout))
 		err := do(limited, h.Name)
 		cancel()
 		var refused *protocol.RemoteError
@@ -141,7 +136,9 @@ func (n *network) create(ctx context.Context, do func(ctx context.Context, on st
 // connection ends.
 func (n *network) end(ctx context.Context, others ...string) error {
 	var errs []error
-	for _, name := range union(others, slices.Concat(n.creators, n.created.creators)) {
+	hosts := slices.Concat(others, n.creators, n.created.Creators)
+	slices.Sort(hosts)
+	for _, name := range slices.Compact(hosts) {
 		if err := n.End(ctx, name); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("%s: delete what the test has created: %w", name, err))
 		}
@@ -155,11 +152,11 @@ const endTime = 30 * time.Second
 
 // StartPod starts the test pod of a node.
 func (n *network) StartPod(ctx context.Context, node string) connectivity.Pod {
-	ctx, cancel := context.WithTimeoutCause(ctx, podTime, fmt.Errorf("no answer within %s", podTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, query.PodTimeout, fmt.Errorf("no answer within %s", query.PodTimeout))
 	defer cancel()
-	pod, err := n.created.start(ctx, n.cluster, n.hosts, node, n.reservation())
+	pod, err := n.created.Start(ctx, n.cluster, n.hosts, node, n.reservation())
 	if err != nil {
-		pod.Finding = cmp.Or(cannotTest(err), diagnose.Unreachable(err))
+		pod.Finding = cmp.Or(health.CannotTest(err), diagnose.Unreachable(err))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

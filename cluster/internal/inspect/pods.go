@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/kubernetes"
@@ -23,14 +24,13 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// API returns a reader of the cluster's objects, with the administrator's rights. It waits for the first control
-// plane that can be reached.
+// API returns a reader of the cluster's objects, with the administrator's rights.
 func (c *Cluster) API(ctx context.Context) objects.Getter { return newReader(ctx, c.Inventory, c.Pool) }
 
 // Container names a container of a pod.
 type Container struct{ Namespace, Pod, Name string }
 
-// PodLog returns the last lines of a container, each after its time. With previous they are those before its last restart.
+// PodLog returns the last lines of a container, each after its time.
 func (c *Cluster) PodLog(ctx context.Context, of Container, lines int, previous bool) (string, error) {
 	query := url.Values{"container": {of.Name}, "tailLines": {strconv.Itoa(lines)}, "timestamps": {"true"}, "previous": {strconv.FormatBool(previous)}}
 	out, err := c.API(ctx).Get(ctx, kube.Object(kube.Pods, of.Namespace, of.Pod)+"/log?"+query.Encode())
@@ -49,11 +49,10 @@ const (
 		`done 2>/dev/null <$p/environ; done; true`
 )
 
-// Shell starts a shell in a container. It is `kubectl exec` on a control plane whose API server answers, so the
-// administrator's key stays there, and the audit log has the request. The caller closes it, also after the end of ctx.
+// Shell starts a shell in a container.
 func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (remote.Terminal, error) {
-	host, err := firstAnswer(ctx, newReader(ctx, c.Inventory, c.Pool).control, func(ctx context.Context, host string) (string, error) {
-		_, err := get(ctx, c.Inventory, []string{host}, c.Pool, kubernetes.ServingPath)
+	host, err := query.First(ctx, newReader(ctx, c.Inventory, c.Pool).control, func(ctx context.Context, host string) (string, error) {
+		_, err := query.Get(ctx, c.Inventory, []string{host}, c.Pool, kubernetes.ServingPath)
 		return host, err
 	})
 	if err != nil {
@@ -65,14 +64,14 @@ func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (re
 	}
 	mark := rand.Text()
 	exec := func(script string, flags ...string) []string {
-		return kubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script, mark})...)
+		return query.KubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script, mark})...)
 	}
 	session, err := link.Start(ctx, remote.Cmd{Name: "kubectl exec", Argv: exec(bestShell, "--stdin", "--tty"), Terminal: size})
 	if err != nil {
 		return nil, err
 	}
 	return shell{session, func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), query.Timeout)
 		defer cancel()
 		_, err := link.Run(ctx, remote.Cmd{Name: "hang up the shell", Argv: exec(hangUp)})
 		return err
@@ -108,7 +107,7 @@ func (c *Cluster) Explain(ctx context.Context, node, namespace, name string) (st
 		return "", wrap(err)
 	}
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return connect(ctx, link, netip.MustParseAddrPort(templates.ProxyMetrics))
+		return Connect(ctx, link, netip.MustParseAddrPort(templates.ProxyMetrics))
 	}}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+templates.ProxyMetrics+"/debug/explain?service="+url.QueryEscape(namespace+"/"+name), nil)
 	if err != nil {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
@@ -44,21 +46,17 @@ type PodsError struct {
 
 func (e *PodsError) Error() string {
 	return fmt.Sprintf("pods do not work on %s: %s: correct the cause and run the same command again, which repeats the test",
-		ShortList(e.Nodes), e.Hosts[0].Findings[0].Says)
+		prose.ShortList(e.Nodes), e.Hosts[0].Findings[0].Says)
 }
 
-// TestPods starts a pod on each node of the test, which has to reach pods of other nodes, the API and DNS.
-// s is the state from before the run. The error is a *PodsError unless the test was interrupted.
-func (c *Cluster) TestPods(ctx context.Context, s State, t PodTest) (PodResult, error) {
-	result, failed, err := testPods(ctx, c.Inventory, c.Pool, s, t)
-	if failed == nil {
-		return result, err
-	}
-	failed.Events = c.nodeWarnings(ctx).of(failed.Nodes...)
-	return result, failed
+// Before is the state of the hosts before a run.
+type Before struct {
+	Facts   map[string]facts.Facts
+	LeftOut map[string]error
 }
 
-func testPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s State, t PodTest) (result PodResult, failed *PodsError, err error) {
+// TestPods repeats the test until it passes or its time is over.
+func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Before, t PodTest) (result PodResult, failed *PodsError, err error) {
 	if inv.Network.InstalledLater() {
 		return PodResult{Untested: "with `cni: custom` there is no pod network until you install one; run `muster status` then"}, nil, nil
 	}
@@ -78,7 +76,7 @@ func testPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s State
 		}
 		if time.Since(begun) >= t.Timeout {
 			if slices.ContainsFunc(failed.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-				l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: holdTime})
+				l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
 			}
 			result, failed = l.result()
 			return true, nil
@@ -103,14 +101,14 @@ type podLook struct {
 }
 
 // newPodLook has the named nodes, or all. Control planes get a pod in any case, for the others to connect to.
-func newPodLook(inv inventory.Inventory, hosts Hosts, s State, named []string) podLook {
+func newPodLook(inv inventory.Inventory, hosts Hosts, s Before, named []string) podLook {
 	l := podLook{&look{hosts: hosts, cluster: phases.Cluster{Inventory: inv}, pods: make([]diagnose.Pod, len(inv.Hosts))}, map[string]bool{}}
 	for _, h := range inv.Hosts {
 		st := Host{Name: h.Name, Address: h.Address.String(), Node: "-"}
 		for _, r := range h.Roles {
 			st.Roles = append(st.Roles, string(r))
 		}
-		l.tested[h.Name] = h.IsNode() && !s.isLeftOut(h.Name) && (len(named) == 0 || slices.Contains(named, h.Name))
+		l.tested[h.Name] = h.IsNode() && s.LeftOut[h.Name] == nil && (len(named) == 0 || slices.Contains(named, h.Name))
 		st.Asked = l.tested[h.Name] || h.Has(inventory.ControlPlane) && s.Facts[h.Name].Cluster != ""
 		l.status.Hosts = append(l.status.Hosts, st)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/balancer"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/inventory"
@@ -29,8 +30,8 @@ type Survival struct {
 	ControlPlanes int `json:"controlPlanes"`
 }
 
-// survival judges members of etcd and API servers as they are now.
-func survival(inv inventory.Inventory, members []etcd.Member, servers []APIServer) Survival {
+// SurvivalOf judges members of etcd and API servers as they are now.
+func SurvivalOf(inv inventory.Inventory, members []etcd.Member, servers []APIServer) Survival {
 	s := Survival{Needed: []string{}, Zones: []string{}, ControlPlanes: len(inv.WithRole(inventory.ControlPlane))}
 	quorum := func(without string) bool {
 		rest := slices.Clone(members)
@@ -72,7 +73,7 @@ func survival(inv inventory.Inventory, members []etcd.Member, servers []APIServe
 // quorumText returns how many voting members of etcd answer, how many have to, and which
 // ones to start.
 func quorumText(members []etcd.Member) string {
-	up, all, down := voters(members)
+	up, all, down := query.Voters(members)
 	if all == 1 && up == 1 {
 		return "etcd has one member"
 	}
@@ -81,22 +82,6 @@ func quorumText(members []etcd.Member) string {
 		text += ": start " + strings.Join(down, " or ") + " first"
 	}
 	return text
-}
-
-// voters counts the members that have a vote, and names those that do not answer.
-func voters(members []etcd.Member) (up, all int, down []string) {
-	for _, m := range members {
-		switch {
-		case m.Learner:
-			continue
-		case m.Healthy:
-			up++
-		default:
-			down = append(down, m.Label())
-		}
-		all++
-	}
-	return up, all, down
 }
 
 // String completes a sentence about the cluster, such as "The cluster survives the

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -11,12 +11,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/goprogram"
 	"github.com/muster-project/muster/internal/vulnerability"
 )
 
 // Vulnerabilities are the known vulnerabilities of the programs on hosts; it is what `muster
-// vulnerabilities -o json` prints.
+// FindVulnerabilities -o json` prints.
 type Vulnerabilities struct {
 	Schema   string          `json:"schema"`
 	Cluster  string          `json:"cluster"`
@@ -60,19 +61,14 @@ type Programs interface {
 	Program(name string) (p goprogram.Program, ok bool, err error)
 }
 
-// Vulnerabilities returns the known vulnerabilities of the programs on the named hosts; see
-// vulnerability.Find for the database.
-func (c *Cluster) Vulnerabilities(ctx context.Context, database string, hosts []string) (Vulnerabilities, error) {
-	return vulnerabilities(ctx, c.Pool, c.Pool.Bundle, Vulnerabilities{Cluster: c.Inventory.Cluster}, database, hosts)
-}
-
-func vulnerabilities(ctx context.Context, r Runner, b Programs, v Vulnerabilities, database string, hosts []string) (Vulnerabilities, error) {
+// FindVulnerabilities adds those of the programs on hosts to v.
+func FindVulnerabilities(ctx context.Context, r query.Runner, b Programs, v Vulnerabilities, database string, hosts []string) (Vulnerabilities, error) {
 	v.Schema, v.Found, v.Unknown = "muster/vulnerabilities/v1", []Vulnerability{}, []UnknownHost{}
 	installed := make([][]goprogram.Program, len(hosts))
 	problems := make([]error, len(hosts))
 	var asked sync.WaitGroup
 	for i, host := range hosts {
-		asked.Go(func() { problems[i] = fromNode(ctx, r, host, "programs", &installed[i]) })
+		asked.Go(func() { problems[i] = query.FromNode(ctx, r, host, "programs", &installed[i]) })
 	}
 	asked.Wait()
 	for i, err := range problems {

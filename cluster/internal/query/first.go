@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package query
 
 import (
 	"context"
@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// hedgingDelay is how long a host may take to answer before the next one is asked too
+// HedgingDelay is how long a host may take to answer before the next one is asked too
 // (https://grpc.io/docs/guides/request-hedging/).
-const hedgingDelay = 3 * time.Second
+const HedgingDelay = 3 * time.Second
 
 // errNoneAsked is the error if no host can be asked.
 var errNoneAsked = errors.New("no host that could answer is reached")
 
-// firstAnswer returns the first answer to a question that any of the hosts can answer.
+// First returns the first answer to a question that any of the hosts can answer.
 // It asks one host, and the next one when that returns an error or takes longer than
-// hedgingDelay: a machine that hangs delays the answer by no more. The hosts should be
+// HedgingDelay: a machine that hangs delays the answer by no more. The hosts should be
 // connected, as the others' questions are cancelled.
-func firstAnswer[T any](ctx context.Context, hosts []string, ask func(ctx context.Context, host string) (T, error)) (T, error) {
+func First[T any](ctx context.Context, hosts []string, ask func(ctx context.Context, host string) (T, error)) (T, error) {
 	type answer struct {
 		value T
 		err   error
@@ -46,7 +46,7 @@ func firstAnswer[T any](ctx context.Context, hosts []string, ask func(ctx contex
 				value, err := ask(ctx, host)
 				answers <- answer{value, err}
 			}()
-			next.Reset(hedgingDelay)
+			next.Reset(HedgingDelay)
 		case a := <-answers:
 			if a.err == nil {
 				return a.value, nil

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
 	"slices"
 	"sync"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/host"
@@ -16,23 +17,23 @@ import (
 // controlPlane asks for the nodes and for the members of etcd, each at one host that has
 // answered already.
 func (l *look) controlPlane(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	var asked sync.WaitGroup
 	asked.Go(func() {
-		l.nodes, l.noAPI = Nodes(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
+		l.nodes, l.noAPI = query.Nodes(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
 	})
 	asked.Go(func() {
-		list, err := Etcd{l.hosts, l.answering(inventory.Etcd)}.Members(ctx)
+		list, err := query.Etcd{Runner: l.hosts, Hosts: l.answering(inventory.Etcd)}.Members(ctx)
 		if err == nil {
 			l.status.Etcd = &list
 		}
 	})
 	asked.Go(func() { l.backups(ctx) })
 	asked.Go(func() {
-		l.servers = apiVersions(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
+		l.servers = query.APIVersions(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
 		for _, v := range l.servers {
-			if v.pending() {
+			if query.Emulates(v) {
 				l.status.ReturnsTo = v.Emulated
 			}
 		}
@@ -40,7 +41,7 @@ func (l *look) controlPlane(ctx context.Context) {
 	asked.Wait()
 	l.status.APIServers = apiServers(l.cluster.Inventory, l.balancers)
 	if l.status.Etcd != nil {
-		s := survival(l.cluster.Inventory, l.status.Etcd.Members, l.status.APIServers)
+		s := SurvivalOf(l.cluster.Inventory, l.status.Etcd.Members, l.status.APIServers)
 		l.status.Survival = &s
 	}
 }
@@ -57,7 +58,7 @@ func (l *look) work(ctx context.Context) {
 	if !ok || l.noAPI != nil || alarmed {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*podTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*query.PodTimeout)
 	defer cancel()
 	for _, name := range l.answering(inventory.ControlPlane) {
 		h := l.host(name)
@@ -65,7 +66,7 @@ func (l *look) work(ctx context.Context) {
 			continue
 		}
 		findings, err := tester.TryWork(ctx, name, l.cluster.AsAdmin())
-		if cannotTest(err) != nil { // which the test of its pod reports
+		if CannotTest(err) != nil { // which the test of its pod reports
 			continue
 		} else if err != nil {
 			h.found(diagnose.Unreachable(err))

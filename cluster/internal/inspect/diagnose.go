@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -10,11 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/diagnose/stuck"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
@@ -22,7 +25,7 @@ import (
 
 // diagnosed are the hosts of a cluster that is diagnosed; *pool.Pool is one.
 type diagnosed interface {
-	Runner
+	query.Runner
 	Reach(ctx context.Context, names []string) error
 	TryService(ctx context.Context, host string, aims service.Aims) (service.Seen, error)
 	Await(ctx context.Context, host string, c step.Condition) (*step.Event, error)
@@ -37,17 +40,13 @@ type WayTo struct {
 	Client string
 }
 
-// Service follows the way to a Service.
-func (c *Cluster) Service(ctx context.Context, to WayTo) (service.Report, error) {
-	return diagnoseService(ctx, c.Inventory, c.Pool, to)
-}
-
 // Stuck finds what is not deleted, or does not start, in a namespace or in all.
 func (c *Cluster) Stuck(ctx context.Context, namespace string) (stuck.Report, error) {
 	return stuck.Diagnose(ctx, newReader(ctx, c.Inventory, c.Pool), namespace, time.Now())
 }
 
-func diagnoseService(ctx context.Context, inv inventory.Inventory, hosts diagnosed, to WayTo) (service.Report, error) {
+// DiagnoseService follows the path to a Service.
+func DiagnoseService(ctx context.Context, inv inventory.Inventory, hosts diagnosed, to WayTo) (service.Report, error) {
 	cluster := phases.Cluster{Inventory: inv}
 	dns, err := cluster.ServiceIP(phases.DNSIndex)
 	if err != nil {
@@ -73,7 +72,7 @@ func diagnoseService(ctx context.Context, inv inventory.Inventory, hosts diagnos
 		}
 	}
 	if len(c.Nodes) == 0 {
-		return service.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", ShortList(from))
+		return service.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", prose.ShortList(from))
 	}
 	return service.Diagnose(ctx, c, to.Namespace, to.Name)
 }
@@ -96,16 +95,16 @@ func runningPod(ctx context.Context, from objects.Getter, namespace, name string
 // beginning. It is an objects.Getter.
 type reader struct {
 	inv     inventory.Inventory
-	hosts   Runner
+	hosts   query.Runner
 	control []string
 }
 
 // newReader connects to the control planes, and waits for the first one.
 func newReader(ctx context.Context, inv inventory.Inventory, hosts interface {
-	Runner
+	query.Runner
 	Reach(ctx context.Context, names []string) error
 }) reader {
-	control := names(inv.WithRole(inventory.ControlPlane))
+	control := query.WithRole(inv, inventory.ControlPlane)
 	reached := make(chan string, len(control)) // so that late ones block no goroutine
 	for _, name := range control {
 		go func() {
@@ -126,7 +125,7 @@ func newReader(ctx context.Context, inv inventory.Inventory, hosts interface {
 
 // Get returns the answer to a GET of a path.
 func (r reader) Get(ctx context.Context, path string) ([]byte, error) {
-	return get(ctx, r.inv, r.control, r.hosts, path)
+	return query.Get(ctx, r.inv, r.control, r.hosts, path)
 }
 
 // tester is service.Hosts.
@@ -138,17 +137,17 @@ type tester struct {
 
 // Try tests a Service from a node.
 func (t tester) Try(ctx context.Context, node string, aims service.Aims) (service.Seen, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, podTime, fmt.Errorf("no answer within %s", podTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, query.PodTimeout, fmt.Errorf("no answer within %s", query.PodTimeout))
 	defer cancel()
 	return t.hosts.TryService(ctx, node, aims)
 }
 
 // Names has a control plane look for the first broken link to the cluster's DNS.
 func (t tester) Names(ctx context.Context) *diagnose.Finding {
-	ctx, cancel := context.WithTimeout(ctx, podTime)
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	as := phases.Cluster{Inventory: t.inv}.AsAdmin()
-	event, err := t.hosts.Await(ctx, t.control[0], step.Resolves{As: as, Server: t.dns, Name: "kubernetes.default.svc." + t.inv.Network.Domain + ".", Timeout: holdTime})
+	event, err := t.hosts.Await(ctx, t.control[0], step.Resolves{As: as, Server: t.dns, Name: "kubernetes.default.svc." + t.inv.Network.Domain + ".", Timeout: health.HoldTime})
 	if err != nil || event == nil {
 		return nil // it cannot be asked, or the name resolves there
 	}

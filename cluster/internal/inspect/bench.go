@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -48,15 +49,8 @@ type benched interface {
 	measuring
 }
 
-// Bench measures the network from one node to another, each value for a time. Without names these are
-// the first two workers, or the first two nodes if there are fewer workers. With the same name twice, and
-// in a cluster of one node, it measures the paths within that node. With underlay the test pods have
-// addresses of the machines' network, which is an error in a cluster without those.
-func (c *Cluster) Bench(ctx context.Context, nodes []string, each time.Duration, underlay bool) (Bench, error) {
-	return benchNetwork(ctx, c.Inventory, c.Pool, nodes, each, underlay)
-}
-
-func benchNetwork(ctx context.Context, inv inventory.Inventory, hosts benched, nodes []string, each time.Duration, underlay bool) (Bench, error) {
+// BenchNetwork measures the network between two nodes.
+func BenchNetwork(ctx context.Context, inv inventory.Inventory, hosts benched, nodes []string, each time.Duration, underlay bool) (Bench, error) {
 	from, to, err := ends(phases.Cluster{Inventory: inv}.Nodes(), nodes)
 	if err != nil {
 		return Bench{}, err
@@ -174,7 +168,7 @@ func (b *bench) measure(ctx context.Context, paths []pathLoad, each time.Duratio
 	for _, p := range paths {
 		loads = append(loads, p.Load)
 	}
-	limit := podTime + time.Duration(len(loads))*(connectivity.ValuesMeasured*each+tryPathTime)
+	limit := query.PodTimeout + time.Duration(len(loads))*(connectivity.ValuesMeasured*each+tryPathTime)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s", limit))
 	defer cancel()
 	speeds, err := b.Measure(ctx, paths[0].on, b.reservation(), loads, each)

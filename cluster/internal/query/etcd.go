@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package query
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -20,14 +21,6 @@ type Etcd struct {
 	Hosts  []string // with a member, in the order in which they are asked
 }
 
-// Etcd returns the cluster's etcd.
-func (c *Cluster) Etcd() Etcd { return Etcd{c.Pool, names(c.Inventory.WithRole(inventory.Etcd))} }
-
-// EtcdMembers returns all members of etcd and how each one is.
-func (c *Cluster) EtcdMembers(ctx context.Context) (etcd.MemberList, error) {
-	return c.Etcd().Members(ctx)
-}
-
 // Members returns all members and how each one is.
 func (e Etcd) Members(ctx context.Context) (etcd.MemberList, error) {
 	host, list, err := e.survey(ctx)
@@ -35,7 +28,7 @@ func (e Etcd) Members(ctx context.Context) (etcd.MemberList, error) {
 		return list, err
 	}
 	// A muster-etcd for a single control plane lists its member without the state.
-	health, err := runEtcd[etcd.Health](ctx, e.Runner, host, "health")
+	health, err := RunEtcd[etcd.Health](ctx, e.Runner, host, "health")
 	if health.Member == "" {
 		return etcd.MemberList{}, fmt.Errorf("read the health of etcd: %w", err)
 	}
@@ -51,8 +44,8 @@ func (e Etcd) survey(ctx context.Context) (string, etcd.MemberList, error) {
 		host string
 		list etcd.MemberList
 	}
-	a, err := firstAnswer(ctx, e.Hosts, func(ctx context.Context, host string) (answer, error) {
-		list, err := runEtcd[etcd.MemberList](ctx, e.Runner, host, "members")
+	a, err := First(ctx, e.Hosts, func(ctx context.Context, host string) (answer, error) {
+		list, err := RunEtcd[etcd.MemberList](ctx, e.Runner, host, "members")
 		return answer{host, list}, err
 	})
 	if err != nil {
@@ -68,7 +61,7 @@ func (e Etcd) WhatIfRemoved(ctx context.Context, member string) (etcd.WhatIf, er
 	if err != nil {
 		return etcd.WhatIf{}, err
 	}
-	report, err := runEtcd[etcd.WhatIf](ctx, e.Runner, host, "what-if", "remove", member)
+	report, err := RunEtcd[etcd.WhatIf](ctx, e.Runner, host, "what-if", "remove", member)
 	if report.Member != "" {
 		return report, nil // muster-etcd reports a refusal by its exit code, too
 	}
@@ -87,12 +80,12 @@ func (e Etcd) Defragment(ctx context.Context, force bool) (etcd.Change, error) {
 	if force {
 		args = append(args, "--force")
 	}
-	return runEtcd[etcd.Change](ctx, e.Runner, host, args...)
+	return RunEtcd[etcd.Change](ctx, e.Runner, host, args...)
 }
 
-// runEtcd runs muster-etcd on a host and returns its report. Some commands print one
+// RunEtcd runs muster-etcd on a host and returns its report. Some commands print one
 // although their exit code is not 0.
-func runEtcd[T any](ctx context.Context, r Runner, host string, args ...string) (T, error) {
+func RunEtcd[T any](ctx context.Context, r Runner, host string, args ...string) (T, error) {
 	var report T
 	out, err := r.Run(ctx, host, append(append([]string{templates.BinDir + "/muster-etcd"}, args...), "-o", "json")...)
 	if err != nil {
@@ -105,4 +98,51 @@ func runEtcd[T any](ctx context.Context, r Runner, host string, args ...string) 
 		return report, errors.Join(err, fmt.Errorf("%s: decode the report of muster-etcd: %w", host, fault))
 	}
 	return report, err
+}
+
+// InstalledEtcd returns the version of etcd on each host whose muster-etcd can be started. It is no
+// fact of the host, as facts are those that the bundle's muster-node knows, and a former
+// bundle has to be recognised too.
+func InstalledEtcd(ctx context.Context, e Etcd) map[string]string {
+	const exitUsage = 2
+	all := make(map[string]string)
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, host := range e.Hosts {
+		asked.Go(func() {
+			program, err := RunEtcd[etcd.Program](ctx, e.Runner, host, "version")
+			if exit := new(remote.ExitError); errors.As(err, &exit) && exit.Code == exitUsage {
+				program.Etcd = etcd.Unreported
+			}
+			if program.Etcd != "" {
+				mu.Lock()
+				defer mu.Unlock()
+				all[host] = program.Etcd
+			}
+		})
+	}
+	asked.Wait()
+	return all
+}
+
+// Recovery returns whether the member of a host is a cluster of its own, and where the
+// host has the data from before.
+func (e Etcd) Recovery(ctx context.Context, host string) (etcd.Recovery, error) {
+	return RunEtcd[etcd.Recovery](ctx, e.Runner, host, "what-if", "recover")
+}
+
+// Voters counts the members that have a vote, and names those that do not answer.
+func Voters(members []etcd.Member) (up, all int, down []string) {
+	for _, m := range members {
+		switch {
+		case m.Learner:
+			continue
+		case m.Healthy:
+			up++
+		default:
+			down = append(down, m.Label())
+		}
+		all++
+	}
+	return up, all, down
 }

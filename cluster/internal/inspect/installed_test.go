@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -35,7 +35,7 @@ func TestUnitsOfAHost(t *testing.T) {
 func TestReleasesOfHosts(t *testing.T) {
 	const dir = "/opt/muster/releases/kubernetes/"
 	both := "/opt/muster/releases \n/opt/muster/releases/kubernetes \n" + dir + "1.36.8-aaa \n" + dir + "1.37.0-rc.1-bbb \n/opt/muster/bin/muster-node \n/opt/muster/bin/kubelet " + dir
-	got, failed := releasesOn(t.Context(), outputs{"cp-1": both + "1.37.0-rc.1-bbb/bin/kubernetes\n", "w-1": both + "1.36.8-aaa/bin/kubernetes\n"}, []string{"cp-1", "w-1", "w-2"})
+	got, failed := Releases(t.Context(), outputs{"cp-1": both + "1.37.0-rc.1-bbb/bin/kubernetes\n", "w-1": both + "1.36.8-aaa/bin/kubernetes\n"}, []string{"cp-1", "w-1", "w-2"})
 	if want := "[{kubernetes 1.36.8 [w-1] [cp-1]} {kubernetes 1.37.0-rc.1 [cp-1] [w-1]}] [w-2: no route]"; fmt.Sprint(got, failed) != want {
 		t.Errorf("got %v %v", got, failed)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
@@ -21,7 +22,7 @@ import (
 
 // units returns those of a host that should run and do not, each with its state.
 func (l *look) units(ctx context.Context, h inventory.Host) ([]string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("no answer within %s", askTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, query.Timeout, fmt.Errorf("no answer within %s", query.Timeout))
 	defer cancel()
 	units := services.Units(services.On(l.cluster.Inventory, h))
 	// is-active prints one state a line, in order, and exits non-zero if one
@@ -48,7 +49,7 @@ func (l *look) units(ctx context.Context, h inventory.Host) ([]string, error) {
 // first and a reset takes away last. The program muster-node tells nothing:
 // `muster check` uploads it too.
 func (l *look) bare(ctx context.Context, host string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	_, err := l.hosts.Run(ctx, host, "test", "-e", facts.ClusterFile)
 	var exit *remote.ExitError
@@ -58,7 +59,7 @@ func (l *look) bare(ctx context.Context, host string) bool {
 // shim asks a node's shim; nil when there is no answer, which the state of its
 // unit explains.
 func (l *look) shim(ctx context.Context, host string) *Shim {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	out, err := l.hosts.Run(ctx, host, templates.BinDir+"/containerd-shim-muster-v2", "status")
 	var st Shim
@@ -73,7 +74,7 @@ func (l *look) shim(ctx context.Context, host string) *Shim {
 const reconcilerReport = "/run/muster/reconciler.json"
 
 func (l *look) reconciler(ctx context.Context, host string) *diagnose.Finding {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	out, err := l.hosts.Run(ctx, host, "cat", reconcilerReport)
 	var report struct{ Errors map[string]string }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/muster-project/muster/diagnose"
@@ -24,13 +25,14 @@ type podCreator interface {
 	EnterPod(ctx context.Context, host string, created diagnose.Pod) error
 }
 
-// apiPods starts test pods, through the API on nodes whose network serves no others.
-type apiPods struct {
+// APIPods starts test pods, through the API on nodes whose network serves no others.
+type APIPods struct {
 	mu       sync.Mutex
-	creators []string // control planes, which delete the pods at their EndPod
+	Creators []string // control planes, which delete the pods at their EndPod
 }
 
-func (a *apiPods) start(ctx context.Context, c phases.Cluster, hosts podStarter, node string, reserved connectivity.Reservation) (diagnose.Pod, error) {
+// Start starts the test pod of a node.
+func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter, node string, reserved connectivity.Reservation) (diagnose.Pod, error) {
 	pod, err := hosts.StartPod(ctx, node, reserved)
 	creator, ok := hosts.(podCreator)
 	if !ok || pod.Finding == nil || pod.Finding.Fault != "pods-untested" {
@@ -44,7 +46,9 @@ func (a *apiPods) start(ctx context.Context, c phases.Cluster, hosts podStarter,
 			return pod, nil
 		}
 		a.mu.Lock()
-		a.creators = union(a.creators, []string{h.Name})
+		if !slices.Contains(a.Creators, h.Name) {
+			a.Creators = append(a.Creators, h.Name)
+		}
 		a.mu.Unlock()
 		if err := creator.EnterPod(ctx, node, pod); err != nil {
 			return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod has started, and cannot be entered: %v", err))}, nil

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/balancer"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/etcd"
@@ -27,7 +28,7 @@ import (
 
 // Hosts is what Look asks; *pool.Pool is one.
 type Hosts interface {
-	Runner
+	query.Runner
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
 	PodReaches(ctx context.Context, host string, aims diagnose.Aims) (diagnose.Reached, error)
 	EndPod(ctx context.Context, host string) error
@@ -45,7 +46,7 @@ type Status struct {
 	Etcd       *etcd.MemberList `json:"etcd,omitempty"`
 	APIServers []APIServer      `json:"apiServers"`
 	// Backup is the newest one that can be restored, nil if there is none yet.
-	Backup *Backup `json:"backup,omitempty"`
+	Backup *query.Backup `json:"backup,omitempty"`
 	// ReturnsTo is the minor version before the last upgrade of Kubernetes, as long as the
 	// upgrade can be undone.
 	ReturnsTo string `json:"returnsTo,omitempty"`
@@ -90,26 +91,28 @@ type Shim struct {
 }
 
 const (
-	// askTime is how long a host may take to let muster in and answer a question.
-	askTime = 30 * time.Second
-	// podTime is how long a host may take to start a pod or to try what it
-	// reaches; each part of that has a shorter limit of its own.
-	podTime = 90 * time.Second
 	// peersTried is how many other nodes each node tries: all in small clusters,
 	// and in large ones enough for each to be tried by as many.
 	peersTried = 10
 )
 
+// Sources are the evidence that only the workflows can provide.
+type Sources struct {
+	// Mark returns an error if a machine is not the host that the inventory claims.
+	Mark func(ctx context.Context, host string) error
+}
+
 // look is one look at a cluster.
 type look struct {
 	hosts   Hosts
+	sources Sources
 	cluster phases.Cluster
 	status  Status
 	pods    []diagnose.Pod // by host, of those that started
-	created apiPods
+	created APIPods
 	nodes   map[string]diagnose.Node
-	noAPI   error                 // why there are no nodes
-	servers map[string]APIVersion // by host, of those that answer
+	noAPI   error                       // why there are no nodes
+	servers map[string]query.APIVersion // by host, of those that answer
 	// balancers are the API servers as each host's balancer sees them.
 	balancers [][]balancer.ServerStatus
 }
@@ -117,9 +120,9 @@ type look struct {
 // Look asks all hosts side by side how they are, and tries from a pod on each
 // node what users need. Nothing of it stays. A host that does not answer
 // delays the others only for a short time.
-func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts) (Status, error) {
+func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Sources) (Status, error) {
 	l := &look{
-		hosts: hosts, cluster: phases.Cluster{Inventory: inv},
+		hosts: hosts, sources: from, cluster: phases.Cluster{Inventory: inv},
 		pods: make([]diagnose.Pod, len(inv.Hosts)), balancers: make([][]balancer.ServerStatus, len(inv.Hosts)),
 	}
 	l.status = Status{Schema: "muster/status/v1", Cluster: inv.Cluster, Hosts: make([]Host, len(inv.Hosts))}
@@ -144,7 +147,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts) (Status, er
 	if l.status.Etcd != nil {
 		members = l.status.Etcd.Members
 	}
-	l.status.Unlisted = Unlisted(inv, l.nodes, members)
+	l.status.Unlisted = query.Unlisted(inv, l.nodes, members)
 	l.explain(ctx, aims)
 	l.explainVersions()
 	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
@@ -265,8 +268,8 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 	var mark error
 	var certificates renewal.Report
 	var unmended *diagnose.Finding
-	asked.Go(func() { mark = checkMark(ctx, l.hosts, l.cluster.Inventory, h.Name) })
-	asked.Go(func() { certificates, _ = certificatesOn(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
+	asked.Go(func() { mark = l.sources.Mark(ctx, h.Name) })
+	asked.Go(func() { certificates, _ = query.Certificates(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
 	if h.IsNode() {
 		asked.Go(func() { st.Shim = l.shim(ctx, h.Name) })
 		asked.Go(func() { unmended = l.reconciler(ctx, h.Name) })
@@ -278,8 +281,8 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 	st.found(unmended)
 }
 
-// cannotTest returns why a host has no muster-node that could test, or nil if err has another cause.
-func cannotTest(err error) *diagnose.Finding {
+// CannotTest returns why a host has no muster-node that could test, or nil if err has another cause.
+func CannotTest(err error) *diagnose.Finding {
 	switch {
 	case errors.Is(err, pool.ErrNotInstalled):
 		return diagnose.NotInstalled()
@@ -294,10 +297,10 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 	if !st.Asked || st.Bare() || !l.cluster.Hosts[i].IsNode() || l.unregistered(i) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, podTime)
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
-	pod, err := l.created.start(ctx, l.cluster, l.hosts, st.Name, "")
-	if f := cannotTest(err); f != nil {
+	pod, err := l.created.Start(ctx, l.cluster, l.hosts, st.Name, "")
+	if f := CannotTest(err); f != nil {
 		st.found(f)
 		return
 	}
@@ -322,7 +325,7 @@ func (l *look) reach(ctx context.Context, i int, st *Host, aims diagnose.Aims) {
 			aims.Pods = append(slices.Clip(aims.Pods), diagnose.Peer{Host: l.cluster.Hosts[other].Name, Addresses: l.pods[other].Addresses})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, podTime)
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	reached, err := l.hosts.PodReaches(ctx, st.Name, aims)
 	if err != nil {
@@ -347,10 +350,10 @@ func (l *look) unregistered(i int) bool {
 // end takes a host's pod back. If it is not asked to, the host does so when the
 // connection ends.
 func (l *look) end(ctx context.Context, st *Host) {
-	if (st.Pod == nil || !st.Pod.Starts) && !slices.Contains(l.created.creators, st.Name) {
+	if (st.Pod == nil || !st.Pod.Starts) && !slices.Contains(l.created.Creators, st.Name) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, podTime)
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	if err := l.hosts.EndPod(ctx, st.Name); err != nil {
 		st.found(diagnose.Start(fmt.Sprintf("the network of the pod that was tried is not taken back: %v", err)))
@@ -390,15 +393,15 @@ func (l *look) registered() {
 	}
 }
 
-// holdTime is how long the control plane waits for a condition before it looks
+// HoldTime is how long the control plane waits for a condition before it looks
 // for what is broken.
-const holdTime = time.Second
+const HoldTime = time.Second
 
 // why has a control plane look for the first broken link to a condition, once for
 // the cluster: CoreDNS runs on some node, and its log says more than that a pod got
 // no answer.
 func (l *look) why(ctx context.Context, c step.Condition) {
-	ctx, cancel := context.WithTimeout(ctx, podTime)
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	i := slices.IndexFunc(l.status.Hosts, func(h Host) bool {
 		return h.Asked && !h.Bare() && slices.Contains(h.Roles, string(inventory.ControlPlane))
@@ -416,13 +419,20 @@ func (l *look) why(ctx context.Context, c step.Condition) {
 // explain looks for the causes of what hosts cannot tell by themselves.
 func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
 	if l.noAPI != nil {
-		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: holdTime})
+		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 		return
 	}
 	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
-		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: holdTime})
+		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 	}
 	if slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-		l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: holdTime})
+		l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
 	}
+}
+
+// RotationProblems returns what is wrong with the cluster and has to be corrected before the next step of
+// a rotation, one line each. A certificate that expires is a reason for a rotation, and not
+// against it.
+func (s Status) RotationProblems() []string {
+	return s.problems("certificates-end", "renewal", "backup-fails")
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package health
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/balancer"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/services"
@@ -28,7 +29,7 @@ type APIServer struct {
 // balancer returns what a node's balancer reports, or nil if that has not been updated
 // for two minutes. find compares its age with the clock of the host.
 func (l *look) balancer(ctx context.Context, host string) []balancer.ServerStatus {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	out, err := l.hosts.Run(ctx, host, "find", templates.BalancerStatusPath, "-mmin", "-2", "-exec", "cat", "{}", ";")
 	var status balancer.Status

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/templates"
+)
+
+// backups finds the newest backup that can be restored, and what keeps a control plane from
+// creating more.
+func (l *look) backups(ctx context.Context) {
+	hosts := l.answering(inventory.ControlPlane)
+	found, errs := query.AllSnapshots(ctx, l.hosts, hosts)
+	now := time.Now()
+	for i, host := range hosts {
+		h := l.host(host)
+		if errs[i] != nil {
+			h.foundFirst(diagnose.NoBackup("its backups cannot be listed", errs[i].Error()))
+			continue
+		}
+		for _, b := range found[i].Backups {
+			if b.Restorable && (l.status.Backup == nil || b.Created.After(l.status.Backup.Created)) {
+				l.status.Backup = &query.Backup{Entry: b, On: host}
+			}
+		}
+		if f := unfinished(found[i].LastRun, now, l.cluster.Backup.Every); f != nil {
+			h.found(f)
+		} else {
+			h.foundFirst(l.failedRun(ctx, host))
+		}
+		if files := found[i].AllUnreadable(); len(files) > 0 {
+			h.found(diagnose.NoBackup("some files of backups cannot be read", files...))
+		}
+	}
+	if b := l.status.Backup; b != nil {
+		l.host(b.On).found(outdated(b.Created, now, l.cluster.Backup.Every))
+	}
+}
+
+// failedRun is the finding that a run has failed without a result that explains it: it was killed,
+// or could not write one.
+func (l *look) failedRun(ctx context.Context, host string) *diagnose.Finding {
+	// The exit code is that of a unit that is not active.
+	if state, _ := l.hosts.Run(ctx, host, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) != "failed" {
+		return nil
+	}
+	return diagnose.NoBackup("the latest backup failed", templates.BackupService+" has ended before it recorded its result")
+}
+
+// copyTime is how long a copy may run before it is reported, as by the alert BackupNotCopied.
+const copyTime = 15 * time.Minute
+
+// unfinished is the finding that the latest run has created no backup or not all copies, or that
+// it was long ago.
+func unfinished(run *backup.Run, now time.Time, every time.Duration) *diagnose.Finding {
+	if run == nil {
+		return nil
+	}
+	if run.Problem != "" {
+		return diagnose.NoBackup("the latest backup failed", run.Problem)
+	}
+	var reasons []string
+	for _, c := range run.Copies {
+		switch {
+		case c.Problem == "":
+		case c.Begun.IsZero():
+			reasons = append(reasons, fmt.Sprintf("copy to %s: %s", c.Target, c.Problem))
+		case now.Sub(c.Begun) >= copyTime:
+			reasons = append(reasons, fmt.Sprintf("copy to %s: %s since %s", c.Target, c.Problem, wording.UTCMinute(c.Begun)))
+		}
+	}
+	switch {
+	case len(reasons) > 0:
+		return diagnose.NoBackup("the latest backup was not copied", reasons...)
+	case overdue(run.Time, now, every):
+		return diagnose.NoBackup(fmt.Sprintf("its latest backup is of %s, and it should create one every %s", wording.UTCMinute(run.Time), every))
+	}
+	return nil
+}
+
+// overdue reports whether two intervals and an hour have passed since a time.
+func overdue(since, now time.Time, every time.Duration) bool {
+	return now.Sub(since) >= 2*every+time.Hour
+}
+
+// outdated is the finding that the newest backup is overdue.
+func outdated(created, now time.Time, every time.Duration) *diagnose.Finding {
+	if !overdue(created, now, every) {
+		return nil
+	}
+	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", wording.UTCMinute(created), every))
+}
