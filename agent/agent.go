@@ -47,6 +47,8 @@ type Agent struct {
 	records records.Recorder
 	// handovers is locked for reading by each step.Handover that runs.
 	handovers sync.RWMutex
+	// tasks is locked for reading by each task of a run, which may continue for a moment after its call has ended.
+	tasks sync.RWMutex
 }
 
 var _ protocol.Handler = (*Agent)(nil)
@@ -55,6 +57,7 @@ var _ protocol.Handler = (*Agent)(nil)
 func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	switch r.Op {
 	case protocol.OpHello:
+		a.noteLogin()
 		return w.Value(protocol.Hello{Protocol: protocol.Version, Version: a.Version, Root: os.Geteuid() == 0})
 	case protocol.OpFacts:
 		a.clock.Store(&reading{a.Host.Now(), time.Now()})
@@ -79,6 +82,8 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return a.Apply(ctx, r.Steps, r.Check, w.Event)
 	case protocol.OpHistory, protocol.OpRunEnd, protocol.OpUndoable:
 		return a.history(ctx, r, w)
+	case protocol.OpTrial, protocol.OpTakeBack:
+		return a.handleTrial(ctx, r, w)
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)
@@ -98,6 +103,8 @@ func (a *Agent) read(ctx context.Context, r protocol.Request, w *protocol.Writer
 	case protocol.OpDone:
 		done, err := a.done(ctx, r)
 		return answer(w, done, err)
+	case protocol.OpExamine:
+		return w.Value(a.examine(ctx))
 	case protocol.OpQuery:
 		out, err := a.query(ctx, r.Argv)
 		return answer(w, out, err)
@@ -202,6 +209,7 @@ func (a *Agent) inspecting(ctx context.Context, steps step.List, emit func(any) 
 		e, is := v.(step.Event)
 		if is && e.State == step.WouldChange {
 			e.Present, e.Difference = step.Inspect(ctx, a.Host, steps[e.Index])
+			e.Refusal = step.Refusal(ctx, a.Host, steps[e.Index])
 			return emit(e)
 		}
 		return emit(v)

@@ -18,6 +18,8 @@ import (
 // Execute is Apply for a task of a run, which it records. If noRestart is set and a step would restart a running
 // service, it changes and records nothing, and sends only the event of a check of that step.
 func (a *Agent) Execute(ctx context.Context, run history.Run, t history.Task, steps step.List, noRestart bool, emit func(any) error) error {
+	a.tasks.RLock()
+	defer a.tasks.RUnlock()
 	done := 0
 	if noRestart {
 		var restart *step.Event

@@ -73,14 +73,21 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 func (a *Agent) startPod(ctx context.Context, reserved connectivity.Reservation) (report diagnose.Pod, err error) {
 	a.try.mu.Lock()
 	defer a.try.mu.Unlock()
-	if former := a.try.pod; former != nil {
-		a.try.pod = nil
-		if err := former.Close(ctx); err != nil {
-			return report, err
-		}
+	if err := a.try.closePod(ctx); err != nil {
+		return report, err
 	}
 	a.try.pod, report = pod.Start(ctx, a.Host, reserved)
 	return report, nil
+}
+
+// closePod ends the test pod of a test that was interrupted. The caller holds the lock.
+func (t *try) closePod(ctx context.Context) error {
+	former := t.pod
+	if former == nil {
+		return nil
+	}
+	t.pod = nil
+	return former.Close(ctx)
 }
 
 // createPod does not hold the lock while it waits, as it is called for all nodes at once.
@@ -99,8 +106,11 @@ func (a *Agent) createPod(ctx context.Context, r protocol.Request) (diagnose.Pod
 func (a *Agent) enterPod(ctx context.Context, created *diagnose.Pod) (err error) {
 	a.try.mu.Lock()
 	defer a.try.mu.Unlock()
-	if created == nil || a.try.pod != nil {
-		return errors.New("the request names no pod, or the session has one already")
+	if created == nil {
+		return errors.New("the request names no pod")
+	}
+	if err := a.try.closePod(ctx); err != nil {
+		return err
 	}
 	a.try.pod, err = pod.Enter(ctx, a.Host, *created)
 	return err
@@ -121,7 +131,7 @@ func (a *Agent) reserve(ctx context.Context, r protocol.Request) ([]string, erro
 func (a *Agent) testService(ctx context.Context, r protocol.Request) (connectivity.Service, error) {
 	a.try.mu.Lock()
 	defer a.try.mu.Unlock()
-	s, created, err := pod.CreateService(ctx, a.Host, r.As, connectivity.ServiceSpec{Endpoints: r.Endpoints, Nodes: r.Nodes, Headless: r.Headless})
+	s, created, err := pod.CreateService(ctx, a.Host, r.As, connectivity.ServiceSpec{Endpoints: r.Endpoints, Nodes: r.Nodes, Headless: r.Headless, ForDNS: r.ForDNS})
 	a.try.services = append(a.try.services, s)
 	return created, err
 }

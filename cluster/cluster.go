@@ -97,11 +97,8 @@ func (c *Cluster) run(ctx context.Context, p plan.Plan, events func(plan.Event))
 	}
 	defer c.Pool.Share(ctx, p)()
 	events, endWatch := watchEvents(ctx, c.nodeWarnings, events)
-	record := c.newRecord(p, events)
-	runner := plan.Runner{Agent: c.Pool.Recording(record.run), Events: record.event}
-	report, err := runner.Run(ctx, p)
+	report, err := c.runGated(ctx, p, c.newRecord(p, events))
 	endWatch(err)
-	c.endRecord(ctx, record, p, err)
 	return report.Since(asked), err
 }
 

@@ -36,13 +36,22 @@ type Drift struct {
 // Drift compares the cluster with the inventory. It takes no lock and changes no host: it does not even upload muster-node.
 // With an error all hosts that it has not compared are Unknown.
 func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
-	d := Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}}
 	if c.retired != nil {
-		return d, c.retired
+		return c.newDrift(), c.retired
 	}
 	c.start(func(inventory.Host, error) bool { return true })
 	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
 	s, err := c.observe(ctx)
+	return c.compare(ctx, s, err, g)
+}
+
+func (c *Cluster) newDrift() Drift {
+	return Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}}
+}
+
+// compare is Drift for the results of observe.
+func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (Drift, error) {
+	d := c.newDrift()
 	defer func(key string) { c.BackupKey = key }(c.BackupKey)
 	_ = c.chooseBackupKey(s, false) // used only if the control planes have lost their configuration of backups
 	d.addLeftOut(s)

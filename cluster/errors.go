@@ -122,7 +122,7 @@ func (e *NoClusterError) Error() string {
 type ForeignError struct{ Host, Has, Wants string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s belongs to cluster %s, the inventory is of cluster %s: use the other cluster's file", e.Host, e.Has, e.Wants)
+	return fmt.Sprintf("%s belongs to cluster %s, the inventory is of cluster %s: use the other cluster's file, or restore `cluster: %[2]s` if that was edited", e.Host, e.Has, e.Wants)
 }
 
 // RefusedError is a host to which a goal does not apply.

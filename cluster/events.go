@@ -29,6 +29,7 @@ const (
 	EventTask                        // Task is the progress of that run
 	EventHostEnded                   // the host in Text has ended its step after an interruption
 	EventRunEnded
+	EventGate // what the health gate does during a run
 )
 
 // Event is the progress of a workflow.

@@ -16,6 +16,8 @@ type (
 	Status = health.Status
 	// Host is the health of one host.
 	Host = health.Host
+	// Issue is a cause with its hosts and its symptoms; see Status.Issues.
+	Issue = health.Issue
 	// Pod is the result of a node's test pod.
 	Pod = health.Pod
 	// Shim is the state of a node's shim.
@@ -57,7 +59,10 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	case <-time.After(query.HedgingDelay):
 	}
 	defer c.watch("testing %s", c.Names)()
-	return Look(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool})
+	hosts := query.ReadOnly{Pool: c.Pool}
+	from := sources(c.Inventory, hosts)
+	from.Differences = c.differences
+	return health.Look(ctx, c.Inventory, hosts, from)
 }
 
 // TestPods starts a pod on each node of the test, which has to reach pods of other nodes, the API and DNS.

@@ -43,6 +43,8 @@ type Options struct {
 	Events func(Event)
 	// HealthTimeout is how long the cluster may take to be healthy after a change; 0 means DefaultHealthTimeout.
 	HealthTimeout time.Duration
+	// KeepFailed leaves a change on a host that it has broken, instead of taking it back. The run stops in any case.
+	KeepFailed bool
 	// Abandon ends the wait for hosts that are finishing a step after the context has ended. It may be nil.
 	Abandon context.Context
 	// Command is Cluster.Command.

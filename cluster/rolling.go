@@ -143,11 +143,16 @@ func (s State) returned(hosts []string) State {
 
 // KeptPods returns the nodes that a rollout reboots with their pods, as no other node can take them.
 func (g Rolling) KeptPods(c *Cluster, p plan.Plan) []string {
+	return g.undrained(c, p, all.RollingReboot)
+}
+
+// undrained returns the nodes that have their pods during a part of their turn.
+func (g Rolling) undrained(c *Cluster, p plan.Plan, part string) []string {
 	var kept []string
 	for _, t := range p.Tasks {
 		h, _ := c.Inventory.Host(t.Host)
 		drained := slices.ContainsFunc(p.Tasks, func(other plan.Task) bool { return other.Part == all.RollingDrain+h.Name })
-		if t.Part == all.RollingReboot && h.IsNode() && !g.NoDrain && !drained {
+		if t.Part == part && h.IsNode() && !g.NoDrain && !drained {
 			kept = append(kept, h.Name)
 		}
 	}

@@ -3,7 +3,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -38,7 +40,20 @@ func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, 
 	}
 	var err error
 	f.Report, err = c.Preview(ctx, f.Plan)
+	f.Obstacle = cmp.Or(f.Obstacle, firstRefusal(f.Report))
 	return f, err
+}
+
+// firstRefusal returns the error of the first step that is known to fail, or nil.
+func firstRefusal(r plan.Report) error {
+	for _, t := range r.Tasks {
+		for _, e := range t.Pending {
+			if e.Refusal != "" {
+				return &plan.Error{Host: t.Task.Host, Phase: t.Task.Phase, Step: e.Text, Cause: errors.New(e.Refusal)}
+			}
+		}
+	}
+	return nil
 }
 
 // Origin returns what a plan for a goal is made from. It connects to no host.

@@ -385,6 +385,10 @@ func (s State) replaceable(inv inventory.Inventory, name string) bool {
 		return slices.ContainsFunc(inv.WithRole(inventory.Worker), func(h inventory.Host) bool { return h.Name != name && !s.isLeftOut(h.Name) })
 	}
 	for other, n := range s.Nodes {
+		// The pods of a worker tolerate its own taints.
+		n.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t struct{ Key, Effect string }) bool {
+			return !strings.Contains(t.Key, "kubernetes.io/") && slices.Contains(s.Nodes[name].Spec.Taints, t)
+		})
 		if other != name && n.Ready() && n.TakesPods() {
 			return true
 		}

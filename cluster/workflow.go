@@ -115,7 +115,7 @@ func (c *Cluster) planned(ctx context.Context, s State, g Goal) (r Result, err e
 	if r.Before, err = c.Assess(ctx, s, g); err == nil {
 		r.Plan, err = c.Plan(r.Before, g)
 	}
-	return r, err
+	return r, s.withLostQuorum(err)
 }
 
 // surveyForInstall is survey for a goal that installs programs, and so needs a key for backups.

@@ -179,6 +179,11 @@ func (c *Cluster) warnRolling(s State, g Rolling, p plan.Plan) {
 			c.warn(text)
 		}
 	}
+	if g.Reboot == RebootNever && !g.NoDrain {
+		if kept := g.undrained(c, p, all.RollingCommand); len(kept) > 0 {
+			c.warn(fmt.Sprintf("no other node can take the pods of %s: they stay there while the command runs", prose.ShortList(kept)))
+		}
+	}
 	if kept := g.KeptPods(c, p); len(kept) > 0 {
 		c.warn(fmt.Sprintf("no other node can take the pods of %s: they end with the reboot, and start again after it", prose.ShortList(kept)))
 	}

@@ -18,6 +18,28 @@ type Finding struct {
 	Says     string   `json:"says"` // one sentence with the host's own particulars
 	Evidence []string `json:"evidence,omitempty"`
 	Remedy   string   `json:"remedy"`
+	// Subject is the unit, check, directory or other host that the finding is about. It may be empty.
+	Subject string `json:"subject,omitempty"`
+	// Severity and CausedBy are set in the status of a cluster.
+	Severity Severity `json:"severity,omitempty"`
+	CausedBy *Cause   `json:"causedBy,omitempty"`
+}
+
+// Severity is what a finding means for the health of a cluster.
+type Severity string
+
+// Severities of findings. Only an error makes a cluster unhealthy.
+const (
+	Error   Severity = "error"
+	Warning Severity = "warning" // it will cause an error later
+	Info    Severity = "info"
+)
+
+// Cause identifies the finding of which another one is a symptom.
+type Cause struct {
+	Host    string `json:"host"`
+	Fault   string `json:"fault"`
+	Subject string `json:"subject,omitempty"`
 }
 
 // Lines returns the finding as evidence of a step that failed.

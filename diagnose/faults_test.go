@@ -4,6 +4,7 @@ package diagnose_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -158,21 +159,22 @@ func TestFaults(t *testing.T) {
 		})
 	}
 	if !t.Failed() {
-		golden.Equal(t, "../../docs/troubleshooting.md", diagnosetest.Document(t, preface, diagnose.Faults(), said))
+		page := append(diagnosetest.Document(t, preface, diagnose.Faults(), said), "\n## Further findings of muster status\n\nSUBJECT stands for the unit, directory or node that the finding names.\n"...)
+		for _, f := range diagnose.ProbeFaults {
+			page = fmt.Appendf(page, "\n### %s\n\n**You see:** %s.\n\n**Do:** %s.\n", f.Name, f.Symptom, f.Remedy)
+		}
+		golden.Equal(t, "../../docs/troubleshooting.md", page)
 	}
 }
 
 const preface = `# Troubleshooting: what you see, what muster says, what to do
 
-` + "`muster status`" + ` starts a pod on every node and tries from there what users need: the pods of the other nodes, the API, a name.
-Through the API it creates a pod in the namespace default as a dry run, and in kube-system a ReplicaSet without replicas and a pod that fits no node. The controller
-and the scheduler have to act on these, or on the copies that follow every 15 seconds. All are then deleted; an Event FailedScheduling stays for each pod.
-Each API server has to reach the kubelet of each ready node.
+` + "`muster status`" + ` [probes every service and starts a pod on every node](health.md).
 When a step of ` + "`init`, `join` or `apply`" + ` is not done in time, muster follows the chain from the unit to the name (unit, balancer,
 socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS) and shows the first broken link with that link's own evidence. Both speak of the
 faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one; this page is written by them.
 
-` + "`init` and `join`" + ` end with the same test of pods on their nodes, repeat it for up to three minutes, and fail with what it finds; the same command tests again.
+` + "`init` and `join`" + ` end with a test of pods on their nodes, repeat it for up to three minutes, and fail with what it finds; the same command tests again.
 While a step waits, progress shows restarts of the units that it depends on and Warning Events of the nodes, and so does its error.
 
 For one Service that does not answer, run ` + "`muster diagnose service`" + ` ([its faults](troubleshooting-services.md)); for pods that stay Pending, and for pods,

@@ -13,6 +13,7 @@ type Pod struct {
 	Addresses []netip.Addr `json:",omitempty"` // none if it did not start
 	Finding   *Finding     `json:",omitempty"` // why it did not start
 	Stray     *Finding     `json:",omitempty"` // about the addresses of the host's other pods
+	Log       *Finding     `json:",omitempty"` // why its log cannot be read
 	UID       string       `json:",omitempty"` // if it is in the API
 }
 
@@ -23,6 +24,11 @@ type Aims struct {
 	CA   string // path of the CA certificate for the API server
 	DNS  []netip.AddrPort
 	Name string // name to look up, with the final dot
+	// NewName and NewService are those of a Service that was created just now, so that no cache has it. They may be empty.
+	NewName    string         `json:",omitempty"`
+	NewService netip.AddrPort `json:",omitzero"`
+	// FromHost also looks up Name from the host's own network.
+	FromHost bool `json:",omitempty"`
 }
 
 // Peer is a pod on another node.
@@ -41,12 +47,12 @@ type Reached struct {
 // Apart is the finding that a pod does not reach another node's pod; route is
 // this host's route to it.
 func Apart(peer string, at netip.Addr, err error, route string) *Finding {
-	return found("pods-apart", fmt.Sprintf("a pod does not reach pods of %s (%s): %s", peer, at, Reason(err)), route)
+	return About(peer, "pods-apart", fmt.Sprintf("a pod does not reach pods of %s (%s): %s", peer, at, Reason(err)), route)
 }
 
 // Narrow is the finding that only small packets reach another node's pods.
 func Narrow(peer string, at netip.Addr, err error) *Finding {
-	return found("pods-mtu", fmt.Sprintf("small packets reach pods of %s (%s) and full ones do not: %s", peer, at, Reason(err)))
+	return About(peer, "pods-mtu", fmt.Sprintf("small packets reach pods of %s (%s) and full ones do not: %s", peer, at, Reason(err)))
 }
 
 // NoAPI is the finding that a pod does not reach the API server's Service.

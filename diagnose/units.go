@@ -32,7 +32,7 @@ func (h prober) unit(name string) link {
 		}
 		state, err := h.Units.State(ctx, name)
 		if err != nil {
-			return found("unit-down", fmt.Sprintf("systemd does not report the state of %s: %v", name, err))
+			return About(name, "unit-down", fmt.Sprintf("systemd does not report the state of %s: %v", name, err))
 		}
 		if state.Active {
 			return nil
@@ -41,7 +41,7 @@ func (h prober) unit(name string) link {
 		if full := mentions(log, noSpace); full != "" {
 			return found("disk-full", fmt.Sprintf("%s does not run (%s): %s", name, state.Sub, noSpace), log...)
 		}
-		return found("unit-down", fmt.Sprintf("%s does not run (%s)", name, state.Sub), log...)
+		return About(name, "unit-down", fmt.Sprintf("%s does not run (%s)", name, state.Sub), log...)
 	}
 }
 
@@ -74,11 +74,13 @@ func mentions(lines []string, text string) string {
 
 // bad matches lines with errors, in the formats of Kubernetes' programs,
 // containerd and CoreDNS.
-var bad = regexp.MustCompile(`^[EF]\d{4} |level=(error|fatal)|\[(ERROR|FATAL)\]|"level":"(error|fatal)"|(?i:panic:)`)
+var bad = regexp.MustCompile(`^[EF]\d{4} |level=(error|fatal)| load plugin" error=|\[(ERROR|FATAL)\]|"level":"(error|fatal)"|(?i:panic:)`)
 
 // head matches the prefix of klog's messages: lines that differ only in it are
 // duplicates.
 var head = regexp.MustCompile(`^[IWEF]\d{4} [\d:.]+ +\d+ |^time="[^"]*" `)
+
+var started = regexp.MustCompile(`(?m)^Start(ing|ed) `)
 
 // shown is the maximum number of log lines in a finding.
 const shown = 5
@@ -92,6 +94,10 @@ func (h prober) log(ctx context.Context, name string) []string {
 	out, err := h.Exec.Run(ctx, nil, "journalctl", "-u", name, "-n", "200", "-o", "cat", "--no-pager")
 	if err != nil {
 		return []string{fmt.Sprintf("the log of %s cannot be read: %v", name, err)}
+	}
+	// The last attempt that has ended begins with one of the last three of systemd's messages. Older errors have other causes.
+	if starts := started.FindAllIndex(out, -1); len(starts) >= 3 {
+		out = out[starts[len(starts)-3][0]:]
 	}
 	return last(string(out), strings.TrimSuffix(name, ".service"))
 }

@@ -106,7 +106,7 @@ type Facts struct {
 	Heartbeat time.Duration `json:",omitempty"`
 	// Delays are measured on hosts that have or get a member of etcd, if there are others.
 	Delays Delays `json:",omitzero"`
-	// Left and DropIns were left by other programs. They are only read on a
+	// Left and DropIns were left by other programs. Left is only read on a
 	// host that is in no cluster.
 	Left []Data
 	// CustomCNI are the configurations of other programs in templates.CustomCNIConfDir, and CNI those in
@@ -118,6 +118,7 @@ type Facts struct {
 	Proxies      []Proxy
 	Firewall     Firewall
 	Sysctls      []Setting // from files that muster did not write; the last one of a key applies
+	Container    string    `json:",omitempty"` // the container manager that runs this host, as systemd has detected it
 	SELinux      bool      // enforcing
 	System       System    `json:",omitzero"`
 	Machine      string    // /etc/machine-id
@@ -203,6 +204,7 @@ func (g gatherer) identity() {
 	g.facts.OS = assigned(release, "PRETTY_NAME")
 	g.facts.System.Like = strings.Fields(assigned(release, "ID") + " " + assigned(release, "ID_LIKE"))
 	g.facts.Systemd = g.exists("/run/systemd/system")
+	g.facts.Container = strings.TrimSpace(g.read("/run/systemd/container"))
 	g.facts.CPUMHz = strings.Contains(g.read("/proc/cpuinfo"), "cpu MHz") || runtime.GOARCH != "amd64"
 	g.facts.Machine = strings.TrimSpace(g.read("/etc/machine-id"))
 	g.facts.Boot = strings.TrimSpace(g.read("/proc/sys/kernel/random/boot_id"))

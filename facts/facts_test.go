@@ -133,12 +133,12 @@ func TestGatherProblems(t *testing.T) {
 	}
 }
 
-// On a host of ours the units are ours.
+// On a host of ours, only units with other names than ours are foreign.
 func TestGatherOwnCluster(t *testing.T) {
 	w := typical(t)
 	w.Write(facts.ClusterFile, 0o644, "cluster: demo\nhost: w-1\n")
 	w.Write(templates.UnitDir+"/"+templates.KubeProxyService, 0o644, "[Service]\n")
-	if got := facts.Gather(t.Context(), w.Host); got.Cluster != "demo" || got.Foreign != nil || !slices.Equal(got.Installed, []string{templates.KubeProxyService}) {
+	if got := facts.Gather(t.Context(), w.Host); got.Cluster != "demo" || !slices.Equal(got.Foreign, []string{"docker.service"}) || !slices.Equal(got.Installed, []string{templates.KubeProxyService}) {
 		t.Errorf("got %q, %v, %v", got.Cluster, got.Foreign, got.Installed)
 	}
 }

@@ -86,9 +86,6 @@ func (g gatherer) kubeadm(ctx context.Context) {
 	if g.facts.Cluster != "" && !g.facts.Adopting || !g.exists(KubeadmFlags) {
 		return
 	}
-	if g.facts.Cluster != "" {
-		g.dropIns()
-	}
 	k := &Kubeadm{Arguments: map[string]map[string]string{}, Cgroupfs: g.exists("/sys/fs/cgroup/kubepods")}
 	g.facts.Kubeadm = k
 	g.kubeletArguments(ctx, k)

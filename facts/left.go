@@ -52,7 +52,7 @@ const Large = "large packets"
 var foreignUnits = []string{
 	"k3s", "k3s-agent", "rke2-server", "rke2-agent", "k0scontroller", "k0sworker", "snap.microk8s.daemon-kubelite",
 	"kubelet", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "flanneld", "calico-node", "cilium",
-	"docker", "cri-docker", "crio", "etcd", "containerd",
+	"docker", "docker.socket", "cri-docker", "crio", "etcd", "containerd",
 }
 
 func (g gatherer) cluster(ctx context.Context) {
@@ -61,19 +61,26 @@ func (g gatherer) cluster(ctx context.Context) {
 	g.networks()
 	if g.facts.Cluster != "" {
 		g.facts.Installed = slices.DeleteFunc(services.Units(services.All()), func(unit string) bool { return !g.exists(templates.UnitDir + "/" + unit) })
-		return
+	} else {
+		g.left()
 	}
-	g.left()
 	g.dropIns()
 	g.firewall(ctx)
+	own := services.Units(services.All())
 	for _, name := range foreignUnits {
-		state, err := g.host.Units.State(ctx, name+".service")
+		if filepath.Ext(name) != ".socket" {
+			name += ".service"
+		}
+		if g.facts.Cluster != "" && slices.Contains(own, name) {
+			continue
+		}
+		state, err := g.host.Units.State(ctx, name)
 		if err != nil {
 			g.facts.Problems = append(g.facts.Problems, err.Error())
 			return
 		}
 		if state.Enabled || state.Active {
-			g.facts.Foreign = append(g.facts.Foreign, name+".service")
+			g.facts.Foreign = append(g.facts.Foreign, name)
 		}
 	}
 }
@@ -235,7 +242,10 @@ func (g gatherer) dropIns() {
 		for _, dir := range unitDirs {
 			for _, path := range g.under(dir + "/" + unit + ".d") {
 				real, err := filepath.EvalSymlinks(g.host.Path(path))
-				if err != nil || seen[real] || filepath.Ext(path) != ".conf" {
+				name := unit + "/" + filepath.Base(path)
+				hidden := g.facts.Cluster != "" && seen[name] // as an adoption hides those of packages
+				seen[name] = true
+				if err != nil || hidden || seen[real] || filepath.Ext(path) != ".conf" {
 					continue
 				}
 				seen[real] = true

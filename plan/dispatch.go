@@ -34,6 +34,10 @@ type state struct {
 	restarts  bool    // it would, so the host needs a slot
 	succeeded bool    // used only by the dispatcher
 	awaited   bool    // hosts take no slot before it has succeeded
+
+	prepare  func() error // that of the holder when the task began
+	gated    bool         // the gate was asked after it
+	rejected bool         // and has returned an error
 }
 
 // place names the queue of a task. A control plane has thousands of tasks for other hosts, which must not delay its own.
@@ -88,8 +92,9 @@ func (t Task) fetchesMuch() bool {
 func newRun(r *Runner, p Plan) *run {
 	run := &run{runner: r, start: time.Now(), tasks: make(map[ID]*state, len(p.Tasks)), queues: make(map[place]*queue)}
 	run.working = make(chan struct{}, cmp.Or(r.AtOnce, 512))
+	run.canaries = newCanaries(r.Gate)
 	for i, t := range p.Tasks {
-		s := &state{task: t, order: i, err: ErrNotRun, counts: make(map[step.State]int)}
+		s := &state{task: t, order: i, err: ErrNotRun, restarts: t.Disrupts, counts: make(map[step.State]int)}
 		run.tasks[t.ID()] = s
 		if run.queues[t.place()] == nil {
 			run.queues[t.place()] = &queue{}
@@ -119,7 +124,7 @@ func (r *run) dispatch(ctx context.Context) {
 	var ended []*state // of Runner.Done: a thousand hosts have too many for a goroutine each
 	running := 0
 	start := func(at place) {
-		for _, s := range r.next(at) {
+		for _, s := range r.next(ctx, at) {
 			running++
 			if r.runner.Done[s.task.ID()] {
 				r.task(ctx, s)
@@ -141,6 +146,13 @@ func (r *run) dispatch(ctx context.Context) {
 			s, ended = ended[0], ended[1:]
 		} else {
 			s = <-returned
+		}
+		if s.needsGate() {
+			go func() {
+				r.leave(ctx, s)
+				returned <- s
+			}()
+			continue
 		}
 		running--
 		touched := r.end(s)
@@ -168,7 +180,7 @@ func (r *run) giveUp(cancelled bool) {
 			}
 			e := refused[at.lane]
 			e.Hosts = append(e.Hosts, at.host)
-			e.Blocking = append(e.Blocking, r.holders.blocking(s.holder)...)
+			e.Blocking = append(e.Blocking, r.blocking(s.holder)...)
 			s.err = e
 		}
 	}
@@ -215,11 +227,17 @@ func (r *run) end(s *state) []place {
 // slot may get one now.
 func (r *run) freesSlots(s *state) bool {
 	now := time.Since(r.start)
+	if s.rejected {
+		r.failedGate = cmp.Or(r.failedGate, s.holder)
+	}
 	if unreachable(s.err) {
 		r.holders.lost(s.task.Host, now)
 		return true // a dead host may leave more slots than one under repair; see Slots.Spare
 	}
 	returned := s.succeeded && s.holder != nil && s.holder.succeeded(now)
+	if returned && s.gated {
+		r.canaries.passed(s.holder)
+	}
 	return returned || s.succeeded && s.awaited
 }
 
@@ -235,7 +253,7 @@ func (r *run) awaitingSlots() []place {
 }
 
 // next removes the tasks that can start now from a queue and returns them, in the order of the plan.
-func (r *run) next(at place) []*state {
+func (r *run) next(ctx context.Context, at place) []*state {
 	q, limit := r.queues[at], r.runner.perHost()
 	if at.forOthers {
 		limit *= 8
@@ -246,13 +264,16 @@ func (r *run) next(at place) []*state {
 			break
 		}
 		fetches := s.task.fetchesMuch()
-		if fetches && q.fetching > 0 || !r.admit(s) {
+		if fetches && q.fetching > 0 || !r.admit(ctx, s) {
 			passed = append(passed, s)
 			continue
 		}
 		q.running++
 		if fetches {
 			q.fetching++
+		}
+		if s.holder != nil {
+			s.prepare = s.holder.prepare
 		}
 		turn = append(turn, s)
 	}
@@ -263,7 +284,7 @@ func (r *run) next(at place) []*state {
 
 // admit reports whether a task may begin, and takes a slot for its host if it needs one. A
 // task that may restart a service is first started without a slot; see Recorder.
-func (r *run) admit(s *state) bool {
+func (r *run) admit(ctx context.Context, s *state) bool {
 	h := s.holder
 	if s.ask = false; h == nil || h.status == holding || !s.task.mayRestart() {
 		return true
@@ -273,11 +294,11 @@ func (r *run) admit(s *state) bool {
 		return true
 	}
 	asked := h.waits
-	if h.enter(time.Since(r.start)) {
+	if r.enter(ctx, s) {
 		return true
 	}
 	if !asked {
-		r.emit(Event{Kind: TaskWaiting, Task: s.task, Blocking: r.holders.blocking(h)})
+		r.emit(Event{Kind: TaskWaiting, Task: s.task, Blocking: r.blocking(h)})
 	}
 	return false
 }

@@ -21,6 +21,7 @@ type holder struct {
 	open    int            // number of its tasks in the lane that have not succeeded
 	entered bool           // it took its slot during the run: it was not down before
 	waits   bool           // it needs a slot, or needed one
+	prepare func() error   // calls Gate.Enter once; nil without a gate or a slot
 	// Times since the run's start.
 	asked, begin, end time.Duration
 }
@@ -59,12 +60,16 @@ func (h *holder) move(to status) {
 	h.status = to
 }
 
-// enter takes a slot if there is one, and if the host would not have to wait for others
-// while it holds the slot.
-func (h *holder) enter(now time.Duration) bool {
+// ask records that the host needs a slot.
+func (h *holder) ask(now time.Duration) {
 	if !h.waits {
 		h.waits, h.asked = true, now
 	}
+}
+
+// enter takes a slot if there is one, and if the host would not have to wait for others
+// while it holds the slot.
+func (h *holder) enter(now time.Duration) bool {
 	was := h.status
 	h.move(outside) // so that it does not count itself
 	if slices.ContainsFunc(h.limits, func(l *limit) bool { return !l.free() }) || h.otherZone() || slices.ContainsFunc(h.before, unfinished) {

@@ -107,7 +107,7 @@ func (t Task) seat() seat { return seat{t.Lane, t.About()} }
 
 // mayRestart reports whether a task has steps that can restart a service.
 func (t Task) mayRestart() bool {
-	return len(t.Steps.UpToLastRestarter()) > 0
+	return t.Disrupts || len(t.Steps.UpToLastRestarter()) > 0
 }
 
 // before returns, for each seat, the tasks of other seats that its own tasks need,

@@ -39,6 +39,8 @@ type Task struct {
 	Lane  Lane `json:",omitempty"`
 	Needs []ID `json:",omitempty"`
 	Steps step.List
+	// Disrupts is set if the task needs a slot of its lane although it restarts no service.
+	Disrupts bool `json:",omitempty"`
 }
 
 // ID returns the task's name.

@@ -76,6 +76,8 @@ type Runner struct {
 	Check bool
 	// Done has tasks that are known to have nothing to do. They get their events without a call of their host.
 	Done map[ID]bool
+	// Gate tests each host before it returns its slot. It may be nil.
+	Gate Gate
 }
 
 // Kind is the kind of an Event.
@@ -161,14 +163,16 @@ func (r *Runner) perHost() int {
 
 // run is one execution of a plan.
 type run struct {
-	runner  *Runner
-	start   time.Time
-	tasks   map[ID]*state
-	queues  map[place]*queue
-	working chan struct{} // has a value for each task that counts for Runner.AtOnce
-	holders holders
-	refused []*LaneError
-	mu      sync.Mutex // one event at a time
+	runner     *Runner
+	start      time.Time
+	tasks      map[ID]*state
+	queues     map[place]*queue
+	working    chan struct{} // has a value for each task that counts for Runner.AtOnce
+	holders    holders
+	refused    []*LaneError
+	canaries   canaries
+	failedGate *holder    // the first host that the gate has rejected
+	mu         sync.Mutex // one event at a time
 }
 
 // apply executes or checks a task. It calls begin before the first event, and idle when a step waits. If the
@@ -176,6 +180,9 @@ type run struct {
 func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 	t := s.task
 	agent, err := r.runner.agentOf(ctx, t)
+	if err == nil && s.prepare != nil {
+		err = s.prepare()
+	}
 	if err != nil {
 		return &Error{Host: t.Host, Phase: t.Phase, Cause: err}
 	}

@@ -64,7 +64,7 @@ func (p *Pool) Try(ctx context.Context, name string, attempts []connectivity.Att
 // CreateService has a control plane create a Service for test pods. It exists until EndPod, or until
 // the connection ends.
 func (p *Pool) CreateService(ctx context.Context, name string, as api.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
-	r := protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: spec.Endpoints, Nodes: spec.Nodes, Headless: spec.Headless}
+	r := protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: spec.Endpoints, Nodes: spec.Nodes, Headless: spec.Headless, ForDNS: spec.ForDNS}
 	return call[connectivity.Service](ctx, p, name, r)
 }
 
@@ -102,6 +102,11 @@ func (p *Pool) EndPod(ctx context.Context, name string) error {
 // TryWork has a control plane test writes, admission, a controller and the scheduler, and returns what fails.
 func (p *Pool) TryWork(ctx context.Context, name string, as api.Credentials) ([]diagnose.Finding, error) {
 	return call[[]diagnose.Finding](ctx, p, name, protocol.Request{Op: protocol.OpWork, As: as})
+}
+
+// Examine has a host probe its own services.
+func (p *Pool) Examine(ctx context.Context, name string) (diagnose.Examination, error) {
+	return call[diagnose.Examination](ctx, p, name, protocol.Request{Op: protocol.OpExamine})
 }
 
 // TryService tests a Service from a host, and from a pod that exists meanwhile.
@@ -150,5 +155,6 @@ func call[T any](ctx context.Context, o *Pool, name string, r protocol.Request) 
 		var none T
 		return none, err
 	}
+	conn.debug("call", string(r.Op))
 	return protocol.Call[T](ctx, conn.session, r)
 }

@@ -89,6 +89,7 @@ type host struct {
 	link  once[*ssh.Conn]
 	node  once[node]
 	agent once[*Conn]
+	facts atomic.Pointer[facts.Facts] // the last ones
 }
 
 // host returns the entry of a host, and creates it if it is missing.
@@ -127,24 +128,26 @@ func (g gate) enter(ctx context.Context) (leave func(), err error) {
 // Link logs in to a host, or returns the existing connection. It runs no command on the
 // host, except to find out whether the operator has to be asked for the password of sudo.
 func (p *Pool) Link(ctx context.Context, name string) (*ssh.Conn, error) {
-	return p.host(name).link.get(ctx, func() (*ssh.Conn, error) {
-		target, ok := p.listed().Host(name)
-		if !ok {
-			return nil, fmt.Errorf("the inventory has no host %s", name)
-		}
-		leave, err := p.logins.enter(ctx)
-		if err != nil {
-			return nil, err
-		}
-		options := p.SSH
-		options.Cache = &p.dials
-		link, err := ssh.Dial(ctx, target, options)
-		leave()
-		if err == nil {
-			link.AskSudoPassword(ctx)
-		}
-		return link, err
-	})
+	return p.host(name).link.get(ctx, func() (*ssh.Conn, error) { return p.login(ctx, name) })
+}
+
+func (p *Pool) login(ctx context.Context, name string) (*ssh.Conn, error) {
+	target, ok := p.listed().Host(name)
+	if !ok {
+		return nil, fmt.Errorf("the inventory has no host %s", name)
+	}
+	leave, err := p.logins.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	options := p.SSH
+	options.Cache = &p.dials
+	link, err := ssh.Dial(ctx, target, options)
+	leave()
+	if err == nil {
+		link.AskSudoPassword(ctx)
+	}
+	return link, err
 }
 
 // LinkAll calls Link for all hosts, whose later calls return the errors. It is for callers with a deadline for each
@@ -298,7 +301,23 @@ func (p *Pool) factsOf(ctx context.Context, name string) (facts.Facts, error) {
 	asked := time.Now()
 	f, err := ask[facts.Facts](ctx, c, answerTimeout, protocol.Request{Op: protocol.OpFacts, Ports: p.otherMembers(name)})
 	f.Offset = ahead(f.Time, asked, time.Now())
+	if err == nil {
+		p.host(name).facts.Store(&f)
+	}
 	return f, err
+}
+
+// LastFacts returns the facts that hosts have returned last over their present connections.
+func (p *Pool) LastFacts() map[string]facts.Facts {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := map[string]facts.Facts{}
+	for name, h := range p.hosts {
+		if f := h.facts.Load(); f != nil {
+			all[name] = *f
+		}
+	}
+	return all
 }
 
 // otherMembers returns the peer ports of the other members of etcd, if the host has one.

@@ -20,7 +20,7 @@ var files embed.FS
 
 // parsed returns all templates. A plan for a thousand hosts renders each a thousand times.
 var parsed = sync.OnceValues(func() (*template.Template, error) {
-	return template.New("").Option("missingkey=error").Funcs(template.FuncMap{"quote": quote, "arg": systemdArg}).ParseFS(files, "files/*.tmpl")
+	return template.New("").Option("missingkey=error").Funcs(template.FuncMap{"quote": quote, "arg": systemdArg, "word": systemdWord}).ParseFS(files, "files/*.tmpl")
 })
 
 // render executes one embedded template. in must be a struct, as text/template then
@@ -66,11 +66,14 @@ func quote(s string) (string, error) {
 // systemdArg quotes one argument of an Exec line, in which quotes, backslashes, $
 // (variables) and % (specifiers) have a special meaning (systemd.service(5), COMMAND
 // LINES).
-func systemdArg(s string) (string, error) {
+func systemdArg(s string) (string, error) { return systemdWord(strings.ReplaceAll(s, "$", "$$")) }
+
+// systemdWord quotes one word of another setting, in which $ has no special meaning.
+func systemdWord(s string) (string, error) {
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
 		return "", fmt.Errorf("argument %q: unit files cannot contain control characters, such as line breaks, and invalid UTF-8", s)
 	}
-	s = strings.ReplaceAll(strings.ReplaceAll(s, "%", "%%"), "$", "$$")
+	s = strings.ReplaceAll(s, "%", "%%")
 	if s != "" && !strings.ContainsAny(s, " \"'\\;") {
 		return s, nil
 	}

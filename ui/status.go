@@ -202,38 +202,23 @@ func readyOn(a cluster.APIServer) cell {
 // mostFindings is how many different findings a section shows.
 const mostFindings = 20
 
-// findings adds what is wrong with hosts. A finding of several hosts is shown once.
+// findings adds what is wrong with hosts: each cause once, with its symptoms.
 func findings(s *section, hosts []cluster.Host) {
-	type shared struct {
-		diagnose.Finding
-		hosts []string
-		state state
-	}
-	var all []*shared
-	bySays := map[string]*shared{}
-	for _, h := range hosts {
-		found := h.Findings
-		if len(h.Units) > 0 {
-			found = append([]diagnose.Finding{{Says: "not running: " + strings.Join(h.Units, ", ")}}, found...)
+	all := cluster.Status{Hosts: hosts}.Issues()
+	stateOf := func(issue cluster.Issue) state {
+		if issue.Severity == diagnose.Error {
+			return bad
 		}
-		for _, f := range found {
-			if bySays[f.Says] == nil {
-				bySays[f.Says] = &shared{Finding: f, state: warn}
-				all = append(all, bySays[f.Says])
-			}
-			one := bySays[f.Says]
-			one.hosts = append(one.hosts, h.Name)
-			if alone := (cluster.Host{Node: "-", Findings: []diagnose.Finding{f}}); !alone.Well() {
-				one.state = bad
-			}
-		}
+		return warn
 	}
-	slices.SortStableFunc(all, func(a, b *shared) int { return cmp.Compare(a.state, b.state) })
-	for _, f := range all[:min(len(all), mostFindings)] {
-		s.finding(f.state, f.hosts, f.Finding)
+	for _, issue := range all[:min(len(all), mostFindings)] {
+		if len(issue.Symptoms) > 0 {
+			issue.Evidence = slices.Concat(issue.Evidence, []string{"symptoms:"}, issue.SymptomLines())
+		}
+		s.finding(stateOf(issue), issue.Hosts, issue.Finding)
 	}
 	if more := len(all) - mostFindings; more > 0 {
-		s.note(all[mostFindings].state, fmt.Sprintf("%d more findings are on the pages of their hosts", more))
+		s.note(stateOf(all[mostFindings]), fmt.Sprintf("%d more findings are on the pages of their hosts", more))
 	}
 }
 

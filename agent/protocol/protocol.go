@@ -33,7 +33,7 @@ import (
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 21
+const Version = 22
 
 // Op names a call.
 type Op string
@@ -54,10 +54,11 @@ const (
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
 	OpWork     Op = "work"      // Request.As -> []diagnose.Finding
+	OpExamine  Op = "examine"   // -> diagnose.Examination
 	OpQuery    Op = "query"     // Request.Argv (a program that changes nothing) -> Output
 	OpDone     Op = "done"      // Request.Data (see PackTasks), Check -> []bool, whether each task has nothing to do
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report
-	// Request.Endpoints, Nodes, As, Headless -> connectivity.Service; it exists until OpPodEnd or the session's end
+	// Request.Endpoints, Nodes, As, Headless, ForDNS -> connectivity.Service; it exists until OpPodEnd or the session's end
 	OpTestService Op = "test-service"
 	// Request.Name (of a node), Image, As -> diagnose.Pod; it is in the API until OpPodEnd or the session's end
 	OpPodCreate Op = "pod-create"
@@ -114,6 +115,7 @@ type Request struct {
 	Endpoints   []netip.Addr             `json:",omitempty"` // with the servers of test pods
 	Nodes       map[netip.Addr]string    `json:",omitempty"` // of Endpoints
 	Headless    bool                     `json:",omitempty"`
+	ForDNS      bool                     `json:",omitempty"`
 	Loads       []connectivity.Load      `json:",omitempty"`
 	Each        time.Duration            `json:",omitempty"` // for each value of a load
 	Ranges      []inventory.AddressRange `json:",omitempty"`
@@ -121,6 +123,7 @@ type Request struct {
 	Reserved    connectivity.Reservation `json:",omitempty"`
 	As          host.Credentials         `json:",omitzero"`
 
+	Trial  *Trial  `json:",omitempty"`
 	Direct bool    `json:",omitempty"` // muster sends the blob itself
 	Offers []Offer `json:",omitempty"`
 	Grant  *Grant  `json:",omitempty"`

@@ -177,7 +177,7 @@ func pending(h *host.Host, runs []string) (changed []string, later string, err e
 		undoes := slices.ContainsFunc(r.Undoes, func(id string) bool { return slices.Contains(runs, id) })
 		switch {
 		case undoes && r.Outcome == history.Succeeded:
-			return nil, "", nil
+			changed = slices.DeleteFunc(changed, func(id string) bool { return slices.Contains(r.Undoes, id) })
 		case undoes || r.Changed == 0:
 		case slices.Contains(runs, r.ID):
 			changed = append(changed, r.ID)

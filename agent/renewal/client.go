@@ -92,7 +92,7 @@ func (u upstream) client(r pki.Request) (*http.Client, error) {
 		DialContext:       (&net.Dialer{Timeout: orderWithin / 2}).DialContext,
 		DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{
-			MinVersion: tls.VersionTLS13, Time: u.host.Now, ServerName: serverName(r.CA), RootCAs: trusted,
+			MinVersion: tls.VersionTLS13, Time: u.host.Now, ServerName: ServerName(r.CA), RootCAs: trusted,
 			// Not Certificates: of these Go presents none if the server names other CAs.
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },
 		},

@@ -59,9 +59,9 @@ const (
 // only.
 const servingValidity = 24 * time.Hour
 
-// serverName is the name of a signer's certificate that the CA has signed. By it a client
+// ServerName is the name of a signer's certificate that the CA has signed. By it a client
 // selects the CA that it trusts: a host with only etcd has no other.
-func serverName(ca pki.CA) string { return string(ca) + ".signer.muster" }
+func ServerName(ca pki.CA) string { return string(ca) + ".signer.muster" }
 
 // refusal is an error that no other signer would answer differently.
 type refusal struct{ error }
@@ -114,7 +114,7 @@ func (s *Signer) config(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 }
 
 func caOf(server string) pki.CA {
-	i := slices.IndexFunc(pki.CAs(), func(ca pki.CA) bool { return serverName(ca) == server })
+	i := slices.IndexFunc(pki.CAs(), func(ca pki.CA) bool { return ServerName(ca) == server })
 	if i < 0 {
 		return ""
 	}
@@ -141,7 +141,7 @@ func (s *Signer) certificate(ctx context.Context, ca pki.CA) (tls.Certificate, e
 	if have, ok := s.serving[ca]; ok && have.Leaf.NotAfter.Sub(s.Host.Now()) > servingValidity/2 {
 		return have, nil
 	}
-	name := serverName(ca)
+	name := ServerName(ca)
 	cert, key, err := pki.Issue(ctx, local{s.Host}, pki.Request{
 		Name: "signer", CA: ca, CommonName: name, DNSNames: []string{name}, Usages: []pki.Usage{pki.ServerAuth}, Validity: servingValidity,
 	})

@@ -53,6 +53,8 @@ type ServiceSpec struct {
 	// only if the endpoint names the proxy's node.
 	Nodes    map[netip.Addr]string
 	Headless bool // otherwise its type is NodePort
+	// ForDNS replaces the other fields: the Service leads to TCP port 53 of CoreDNS. It has no name if a policy or a quota denies it.
+	ForDNS bool
 }
 
 // Service is a Service whose endpoints are test pods. It is of the type NodePort, or headless.

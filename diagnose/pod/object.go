@@ -3,11 +3,14 @@
 package pod
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,16 +23,22 @@ import (
 )
 
 // pausePod meets the restricted Pod Security Standard. It has no priority: for a critical pod a full node would evict another.
-const pausePod = `{"apiVersion": "v1", "kind": "Pod", ` + workMetadata + `, "spec": {"nodeName": %[2]q, "tolerations": [{"operator": "Exists"}],
-	"automountServiceAccountToken": false, "enableServiceLinks": false, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": %[4]d,
-	"containers": [{"name": "test", "image": %[3]q, ` + restricted + `}]}}`
+// One container prints a line and ends, and the other keeps the pod running. The volume with its token tests the kubelet's mounts.
+const pausePod = `{"apiVersion": "v1", "kind": "Pod",
+	"metadata": {"name": %[1]q, "labels": {"` + testLabel + `": "true"}, "annotations": {"muster-project.github.io/network": "flannel"}},
+	"spec": {"nodeName": %[2]q, "tolerations": [{"operator": "Exists"}], "restartPolicy": "Never",
+	"enableServiceLinks": false, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": %[4]d,
+	"containers": [{"name": "log", "image": %[3]q, "args": ["-v"], ` + restricted + `}, {"name": "test", "image": %[3]q, ` + restricted + `}]}}`
+
+// warningTime is how long a pod may take to start if the kubelet has reported a failure. It repeats a sandbox after 10 to 15 s.
+const warningTime = 20 * time.Second
 
 // objectTime is how long a kubelet may take to start a pod, and to report that.
 const objectTime = time.Minute
 
 var podsPath = kube.In(kube.Pods, kube.System)
 
-// Object is a test pod in the API, for networks that serve no others. A control plane creates it, and its node calls Enter.
+// Object is a test pod in the API. A control plane creates it, and its node calls Enter.
 type Object struct {
 	client
 	name string
@@ -45,9 +54,6 @@ func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, 
 	if err != nil {
 		return diagnose.Pod{}, err
 	}
-	if policy != "" {
-		return diagnose.Pod{Finding: diagnose.NotTried("the NetworkPolicy " + policy + " restricts all pods of kube-system")}, nil
-	}
 	err = o.createFrom(ctx, podsPath, fmt.Appendf(nil, pausePod, o.name, node, image, int(underlay.LongestTest.Seconds())))
 	if denied(err) {
 		return diagnose.Pod{Finding: diagnose.NotTried(err.Error())}, nil
@@ -55,7 +61,15 @@ func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, 
 	if err != nil {
 		return diagnose.Pod{}, err
 	}
-	return o.await(ctx), nil
+	report := o.await(ctx, image)
+	if report.Finding != nil {
+		return report, nil
+	}
+	report.Log = o.readLog(ctx)
+	if policy != "" {
+		return diagnose.Pod{Log: report.Log, Finding: diagnose.NotTried("the NetworkPolicy " + policy + " restricts all pods of kube-system")}, nil
+	}
+	return report, nil
 }
 
 // defaultPolicy returns the name of a NetworkPolicy that selects every pod of the namespace.
@@ -72,43 +86,89 @@ func (o *Object) defaultPolicy(ctx context.Context) (string, error) {
 	return "", err
 }
 
-func (o *Object) await(ctx context.Context) (report diagnose.Pod) {
-	err := poll.Within(ctx, objectTime, func(string) {}, func(ctx context.Context) (string, error) {
-		p, err := kube.Read[struct {
-			Metadata struct{ UID string }
-			Status   struct {
-				Phase, Reason, Message string
-				PodIPs                 []struct{ IP netip.Addr }
-			}
-		}](host.Reader(ctx, o.host.API, o.as), podsPath+"/"+o.name)
-		switch {
-		case err != nil:
-			return err.Error(), nil
-		case strings.HasPrefix(p.Status.Reason, "OutOf"): // the kubelet has rejected it: the node is full
-			report.Finding = diagnose.NotTried(p.Status.Message)
-			return "", nil
-		case p.Status.Phase == "Failed":
-			report.Finding = diagnose.Start("the test pod has failed: " + p.Status.Reason + ": " + p.Status.Message)
-			return "", nil
-		case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0:
-			return "the test pod is " + p.Status.Phase, nil
+// podState has the fields of a test pod that show how far it has started.
+type podState struct {
+	Metadata struct{ UID string }
+	Spec     struct {
+		Containers []struct{ Image, ImagePullPolicy string }
+	}
+	Status struct {
+		Phase, Reason, Message string
+		PodIPs                 []struct{ IP netip.Addr }
+		ContainerStatuses      []objects.Container
+	}
+}
+
+// outcome returns the result of the pod's start, or what that still waits for.
+func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
+	for _, c := range p.Spec.Containers {
+		if c.Image != image || c.ImagePullPolicy == "Always" {
+			return diagnose.Pod{Finding: diagnose.NotTried("admission has changed the images of the test pod")}, ""
 		}
+	}
+	logs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c objects.Container) bool { return c.Name == "log" && c.State.Terminated == nil })
+	switch {
+	case strings.HasPrefix(p.Status.Reason, "OutOf"): // the kubelet has rejected it: the node is full
+		report.Finding = diagnose.NotTried(p.Status.Message)
+	case p.Status.Phase == "Failed":
+		report.Finding = diagnose.Start(strings.TrimRight("the test pod has failed: "+p.Status.Reason+": "+p.Status.Message, ": "))
+	case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0 || logs:
+		return report, "the test pod is " + p.Status.Phase
+	default:
 		report.UID = p.Metadata.UID
 		for _, one := range p.Status.PodIPs {
 			report.Addresses = append(report.Addresses, one.IP)
 		}
-		return "", nil
-	})
-	if err != nil {
-		reason := err.Error()
-		path := kube.Where(kube.In(kube.Events, kube.System), "type=Warning,involvedObject.name="+o.name)
-		if events, _ := kube.List[struct{ Message string }](host.Reader(ctx, o.host.API, o.as), path); len(events) > 0 {
-			reason = events[len(events)-1].Message
+	}
+	return report, ""
+}
+
+func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) {
+	limited, cancel := context.WithTimeout(ctx, objectTime)
+	defer cancel()
+	waitsFor := ""
+	// The pause is fixed. That of package poll grows with the load, which the start of the pod itself causes.
+	for begun := time.Now(); poll.Sleep(limited, 300*time.Millisecond+time.Since(begun)/50); {
+		p, err := kube.Read[podState](host.Reader(limited, o.host.API, o.as), podsPath+"/"+o.name)
+		if err != nil {
+			waitsFor = cmp.Or(waitsFor, err.Error())
+			continue
 		}
-		report.Finding = diagnose.Start("no pod starts here: " + reason)
-		report.Finding.Remedy = "read the logs of the network's pod on this node, which `kubectl get pods -A -o wide` lists"
+		report, waitsFor = p.outcome(image)
+		if waitsFor == "" || time.Since(begun) > warningTime && o.lastWarning(limited) != "" {
+			break
+		}
+	}
+	if report.UID == "" && report.Finding == nil {
+		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", objectTime, waitsFor)))
+	} else if f := report.Finding; f != nil && f.Fault == "pod-sandbox" {
+		f.Evidence = slices.Collect(strings.Lines(o.lastWarning(ctx)))
 	}
 	return report
+}
+
+// lastWarning returns the message of the pod's last Warning Event, or "".
+func (o *Object) lastWarning(ctx context.Context) string {
+	path := kube.Where(kube.In(kube.Events, kube.System), "type=Warning,involvedObject.name="+o.name)
+	events, _ := kube.List[struct{ Message string }](host.Reader(ctx, o.host.API, o.as), path) // they only add a reason
+	if len(events) == 0 {
+		return ""
+	}
+	return events[len(events)-1].Message
+}
+
+// readLog does what `kubectl logs` does. The kubelet reports some errors as the text of the log.
+func (o *Object) readLog(ctx context.Context) *diagnose.Finding {
+	ctx, cancel := context.WithTimeout(ctx, warningTime)
+	defer cancel()
+	text, err := host.Reader(ctx, o.host.API, o.as)(podsPath + "/" + o.name + "/log?container=log")
+	switch {
+	case err != nil:
+		return diagnose.About("", "pod-logs", "the log of a pod cannot be read", err.Error())
+	case !bytes.HasPrefix(text, []byte("pause")):
+		return diagnose.About("", "pod-logs", fmt.Sprintf("the log of a pod lacks what the pod has printed: got %.200q", text))
+	}
+	return nil
 }
 
 // Close deletes the pod, even if ctx has ended. One that stays is deleted by TryWork.
@@ -124,7 +184,7 @@ func Enter(ctx context.Context, h *host.Host, created diagnose.Pod) (*Pod, error
 	if err != nil {
 		return nil, err
 	}
-	p := &Pod{host: h, ns: ns, addresses: created.Addresses}
+	p := &Pod{host: h, ns: ns, addresses: created.Addresses, nameServer: nameServerOf(h, created.UID)}
 	for _, a := range p.addresses {
 		if err := p.serve(ctx, a); err != nil {
 			return nil, errors.Join(err, p.Close(ctx))

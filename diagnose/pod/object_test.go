@@ -18,8 +18,8 @@ import (
 
 // podAPI has one NetworkPolicy, and gives a status to the pod that is created.
 type podAPI struct {
-	selector, status string
-	refusal          error
+	selector, status, log string
+	refusal               error
 }
 
 func (a podAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
@@ -28,6 +28,8 @@ func (a podAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte
 		return nil, cmp.Or(a.refusal, json.Unmarshal(c.Body, &struct{}{}))
 	case strings.Contains(c.Path, "/networkpolicies"):
 		return fmt.Appendf(nil, `{"items": [{"metadata": {"name": "deny"}, "spec": {"podSelector": %s}}]}`, cmp.Or(a.selector, `{"matchLabels": {"a": "b"}}`)), nil
+	case strings.Contains(c.Path, "/log"):
+		return []byte(cmp.Or(a.log, "pause 3.10")), nil
 	case strings.Contains(c.Path, "/events"):
 		return []byte(`{"items": [{"message": "calico failed"}]}`), nil
 	}
@@ -35,22 +37,24 @@ func (a podAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte
 }
 
 func TestObject(t *testing.T) {
+	const running = `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`
 	for name, c := range map[string]struct {
 		api  podAPI
 		want string
 	}{
-		"runs":         {podAPI{status: `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`}, "u [10.244.0.2]"},
+		"runs":         {podAPI{status: running}, "u [10.244.0.2]"},
+		"no log":       {podAPI{status: running, log: "unable to retrieve container logs"}, "pod-logs"},
 		"no network":   {podAPI{status: `{"phase": "Pending"}`}, "pod-sandbox: no pod starts here: calico failed"},
 		"full node":    {podAPI{status: `{"phase": "Failed", "reason": "OutOfpods", "message": "full"}`}, "pods-untested: no pod was tried: full"},
 		"rejected":     {podAPI{status: `{"phase": "Failed", "reason": "Evicted", "message": "DiskPressure"}`}, "pod-sandbox: the test pod has failed: Evicted: DiskPressure"},
 		"admission":    {podAPI{refusal: &host.StatusError{Code: 403}}, "pods-untested"},
-		"default deny": {podAPI{selector: "{}"}, "pods-untested: no pod was tried: the NetworkPolicy deny"},
+		"default deny": {podAPI{selector: "{}", status: running}, "pods-untested: no pod was tried: the NetworkPolicy deny"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, err := pod.NewObject(&host.Host{API: c.api}, host.Credentials{}).Create(t.Context(), "w-1", "pause")
 			got := fmt.Sprint(p.UID, " ", p.Addresses)
-			if p.Finding != nil {
-				got = p.Finding.Fault + ": " + p.Finding.Says
+			if f := cmp.Or(p.Finding, p.Log); f != nil {
+				got = f.Fault + ": " + f.Says
 			}
 			if err != nil || !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)

@@ -43,6 +43,8 @@ type Pod struct {
 	network   *network
 	servers   Servers
 	addresses []netip.Addr
+	// nameServer is the one that the kubelet has given a pod of the API; it is invalid for other pods.
+	nameServer netip.Addr
 }
 
 // Start tries to start a pod. It returns nil and the reason, or a Pod whose

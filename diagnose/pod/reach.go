@@ -28,12 +28,17 @@ const questions = 4
 func (p *Pod) Reach(ctx context.Context, aims diagnose.Aims) diagnose.Reached {
 	var all sync.WaitGroup
 	peers := make([]*diagnose.Finding, len(aims.Pods))
-	var api, dns *diagnose.Finding
+	var api, dns, fromHost, stale *diagnose.Finding
 	for i, peer := range aims.Pods {
 		all.Go(func() { peers[i] = p.peer(ctx, peer) })
 	}
 	all.Go(func() { api = p.api(ctx, aims) })
-	all.Go(func() { dns = p.dns(ctx, aims) })
+	all.Go(func() {
+		if dns = p.dns(ctx, aims); dns == nil && len(aims.DNS) > 0 {
+			fromHost = hostResolves(ctx, aims)
+			stale = p.newService(ctx, aims)
+		}
+	})
 	all.Wait()
 	reached := diagnose.Reached{API: api == nil, DNS: dns == nil}
 	for _, f := range peers {
@@ -41,7 +46,7 @@ func (p *Pod) Reach(ctx context.Context, aims diagnose.Aims) diagnose.Reached {
 			reached.Pods++
 		}
 	}
-	for _, f := range append(peers, api, dns) {
+	for _, f := range append(peers, api, dns, fromHost, stale) {
 		if f != nil {
 			reached.Findings = append(reached.Findings, *f)
 		}
@@ -96,6 +101,9 @@ func (p *Pod) api(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 func (p *Pod) dns(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
+	if p.nameServer.IsValid() {
+		aims.DNS = []netip.AddrPort{netip.AddrPortFrom(p.nameServer, 53)}
+	}
 	for _, server := range aims.DNS {
 		errs := make([]error, questions)
 		var all sync.WaitGroup

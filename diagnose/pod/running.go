@@ -3,15 +3,18 @@
 package pod
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/service"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/resolvconf"
 )
 
 // Inside runs do in the network of a running pod of this host: sockets that it opens and programs
@@ -46,4 +49,10 @@ func Dialer(h *host.Host, uid string) diagnose.Dial {
 		})
 		return conn, errors.Join(inside, err)
 	}
+}
+
+// nameServerOf returns the first name server of a running pod, or an invalid address.
+func nameServerOf(h *host.Host, uid string) netip.Addr {
+	servers := resolvconf.Servers(h.Path("/proc/" + service.Processes(h, []string{uid})[uid] + "/root/etc/resolv.conf"))
+	return cmp.Or(servers...)
 }

@@ -22,7 +22,7 @@ var (
 )
 
 // testLabel is that of all objects for tests.
-const testLabel = "muster/test"
+const testLabel = kube.TestLabel
 
 // Service is a Service in the API whose endpoints are test pods.
 type Service struct {
@@ -52,6 +52,9 @@ func (s *Service) Name() string { return s.name }
 func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (connectivity.Service, error) {
 	if err := s.sweep(ctx, servicesPath); err != nil {
 		return connectivity.Service{}, fmt.Errorf("delete what an earlier test left: %w", err)
+	}
+	if wanted.ForDNS {
+		return s.createForDNS(ctx)
 	}
 	ports := []any{
 		map[string]any{"name": "echo", "protocol": "TCP", "port": connectivity.EchoPort},

@@ -24,8 +24,9 @@ const (
 	restricted = `"securityContext": {
 		"runAsNonRoot": true, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}`
 	workPod        = `{"apiVersion": "v1", "kind": "Pod", ` + workMetadata + `, ` + workSpec + `}`
-	workReplicaSet = `{"apiVersion": "apps/v1", "kind": "ReplicaSet", ` + workMetadata + `, "spec": {"replicas": 0,
-		"selector": {"matchLabels": {"app": %[1]q}}, "template": {"metadata": {"labels": {"app": %[1]q}}, ` + workSpec + `}}}`
+	workReplicas   = `"replicas": 0, "selector": {"matchLabels": {"app": %[1]q}}, "template": {"metadata": {"labels": {"app": %[1]q}}, ` + workSpec + `}`
+	workReplicaSet = `{"apiVersion": "apps/v1", "kind": "ReplicaSet", ` + workMetadata + `, "spec": {` + workReplicas + `}}`
+	workDeployment = `{"apiVersion": "apps/v1", "kind": "Deployment", ` + workMetadata + `, "spec": {"paused": true, ` + workReplicas + `}}`
 )
 
 // actTime is how long a controller and the scheduler may take. A new leader needs 15 s, and then its caches.
@@ -37,7 +38,7 @@ const actTime = 45 * time.Second
 const retryTime = 15 * time.Second
 
 // TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
-// ReplicaSet without replicas has to be stored and seen by its controller, and the scheduler has to find that a
+// ReplicaSet and a Deployment without replicas have to be stored and seen by their controllers, and the scheduler has to find that a
 // pod fits no node. No container runs, and the objects are deleted.
 func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
@@ -46,11 +47,17 @@ func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.
 		return []diagnose.Finding{*diagnose.NotCreated("pod", err)}
 	}
 	var all []diagnose.Finding
+	idle := map[string]bool{}
 	for _, one := range []actor{
 		{"kube-controller-manager", "ReplicaSet", kube.In(kube.ReplicaSets, kube.System), workReplicaSet},
+		{"kube-controller-manager", "Deployment", kube.In(kube.Group("apps/v1")+"/deployments", kube.System), workDeployment},
 		{"kube-scheduler", "pod", kube.In(kube.Pods, kube.System), workPod},
 	} {
+		if idle[one.program] {
+			continue
+		}
 		if f := w.try(ctx, one); f != nil {
+			idle[one.program] = true
 			all = append(all, *f)
 		}
 	}

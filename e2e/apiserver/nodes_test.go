@@ -30,6 +30,16 @@ func TestCordon(t *testing.T) {
 	w.done(step.Cordon{As: server.As, Node: "cordon"}, true)
 }
 
+func TestCordonOfAnOperatorStays(t *testing.T) {
+	w := newWorld(t)
+	w.readyNode("theirs")
+	w.converge(step.Cordon{As: server.As, Node: "theirs", On: true})
+	w.kubectl("uncordon theirs")
+	w.kubectl("cordon theirs")
+	w.converge(step.Cordon{As: server.As, Node: "theirs"})
+	w.has("node/theirs", "{.spec.unschedulable}", "true")
+}
+
 func TestTaints(t *testing.T) {
 	const values = "{.spec.taints[*].value}"
 	w := newWorld(t)

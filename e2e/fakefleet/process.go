@@ -128,6 +128,12 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 		return errors.New("a fake host has no packet sockets")
 	case protocol.OpPod: // which the model has as an address only
 		return w.Value(diagnose.Pod{Addresses: []netip.Addr{h.Address}})
+	case protocol.OpExamine:
+		return w.Value(h.examine())
+	case protocol.OpPodCreate, protocol.OpTestService:
+		return h.createForTest(r, w)
+	case protocol.OpPodEnter, protocol.OpTrial: // the model has no processes in pods or in transient units
+		return w.Value(protocol.Ack{})
 	case protocol.OpPodReach:
 		return w.Value(diagnose.Reached{Pods: len(r.Aims.Pods), API: true, DNS: true})
 	case protocol.OpWork: // the model has no admission and no scheduler

@@ -28,6 +28,7 @@ type unit struct {
 	file      string // its unit file when it started
 	inputs    string // see Machine.inputs
 	version   string // of its program
+	poisoned  bool   // see Poison
 	certified bool   // a kubelet has its serving certificate
 }
 
@@ -52,7 +53,7 @@ func (m *Machine) inputs(name string) (hash, version string) {
 
 // start replaces the process of a unit. The caller settles the fleet.
 func (m *Machine) start(name string) {
-	u := &unit{file: m.read(templates.UnitDir + "/" + name)}
+	u := &unit{file: m.read(templates.UnitDir + "/" + name), poisoned: m.poisoned(name)}
 	u.inputs, u.version = m.inputs(name)
 	former := m.units[name]
 	m.units[name] = u

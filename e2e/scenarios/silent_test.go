@@ -60,7 +60,7 @@ func (u *user) deadWebhook(t *testing.T) {
 
 func (u *user) idleScheduler(t *testing.T) {
 	u.on(t, "cp-1", "systemctl kill --signal=STOP kube-scheduler")
-	u.on(t, "cp-1", strings.Join(u.remedy(t, "kube-scheduler does not act", "status"), " "))
+	u.on(t, "cp-1", strings.Join(u.remedy(t, "kube-scheduler.service is frozen", "status"), " "))
 	u.muster(t, "status")
 	if left := u.kubectl(t, "get", "pods,replicasets", "-A", "-l", "muster/test", "-o", "name"); left != "" {
 		t.Errorf("status has left %s", left)

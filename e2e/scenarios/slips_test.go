@@ -42,11 +42,17 @@ func TestSlips(t *testing.T) {
 	})
 }
 
-// remedy runs muster, which must fail with a text, and returns the first command that it prints after that.
+// remedy runs muster, which must fail with a text, and returns the first command that it prints after that, or for its cause.
 func (u *user) remedy(t *testing.T, fault string, args ...string) []string {
 	t.Helper()
 	r := u.run(t, "muster", "", args...)
 	t.Log(r)
+	for paragraph := range strings.SplitSeq(r.stdout, "\n\n") {
+		if cause, symptoms, _ := strings.Cut(paragraph, "symptoms:"); strings.Contains(strings.Join(strings.Fields(symptoms), " "), fault) {
+			r.stdout = fault + cause
+			break
+		}
+	}
 	found := regexp.MustCompile(regexp.QuoteMeta(fault) + "[^`]*`([^`]+)`").FindStringSubmatch(strings.Join(strings.Fields(r.stdout+r.stderr), " "))
 	if r.code == 0 || found == nil {
 		t.Fatalf("want %q and a command", fault)

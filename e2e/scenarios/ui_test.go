@@ -50,7 +50,7 @@ func (u *user) webPages(t *testing.T) {
 			return c.Open(t, path).Text()
 		}
 		u.on(t, "cp-1", "systemctl kill --signal=KILL kube-apiserver; systemctl stop kube-apiserver")
-		for path, want := range map[string]string{"pods?" + of: "could not be read", "?": "not healthy", "etcd?" + of: "healthy leader", "host?host=cp-1&" + of: "not running: kube-apiserver"} {
+		for path, want := range map[string]string{"pods?" + of: "could not be read", "?": "not healthy", "etcd?" + of: "healthy leader", "host?host=cp-1&" + of: "kube-apiserver.service does not run"} {
 			if text := again(path); !strings.Contains(text, want) {
 				t.Errorf("%s: no %q in\n%s", path, want, text)
 			} else {

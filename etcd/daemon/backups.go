@@ -150,9 +150,33 @@ func (c *command) snapshots(ctx context.Context, conf backup.Config) error {
 	if errors.Is(err, fs.ErrNotExist) { // no backup was made yet
 		err = nil
 	}
+	markDamaged(ctx, conf.Directory, found.Entries)
 	list := backup.Snapshots{Schema: backup.Schema, Backups: found.Entries}
 	list.Unreadable = slices.Concat(found.Unreadable, readResult(filepath.Join(conf.Directory, backup.LastRun), &list.LastRun))
 	return errors.Join(err, show(c, list, printSnapshots))
+}
+
+// markDamaged finds the backups whose files have changed since they were tested. It compares all sizes, and the checksum of the
+// one that a restore would take, if that can be read within seconds.
+func markDamaged(ctx context.Context, dir string, newestFirst []backup.Entry) {
+	const maxRead = 256 << 20
+	found := false
+	for i, e := range newestFirst {
+		info, err := os.Stat(filepath.Join(dir, e.Backup.Name))
+		switch {
+		case !e.Restorable:
+			continue
+		case err != nil:
+		case info.Size() != e.Backup.Size:
+			err = fmt.Errorf("it has %d bytes instead of %d", info.Size(), e.Backup.Size)
+		case !found && info.Size() <= maxRead:
+			err = backup.Check(ctx, target.Directory(dir), e)
+		}
+		if err != nil {
+			newestFirst[i].Restorable, newestFirst[i].Problem = false, "its file is damaged: "+err.Error()
+		}
+		found = found || err == nil
+	}
 }
 
 func printSnapshots(out io.Writer, list backup.Snapshots) error {

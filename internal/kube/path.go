@@ -54,6 +54,9 @@ const (
 // Unfinished selects the pods that run or will.
 const Unfinished = "status.phase!=Succeeded,status.phase!=Failed"
 
+// TestLabel marks the objects that muster creates for a test, and deletes after it.
+const TestLabel = "muster/test"
+
 // Group returns the path below which an apiVersion, such as v1 or apps/v1, has its collections.
 func Group(apiVersion string) string {
 	if strings.Contains(apiVersion, "/") {

@@ -15,3 +15,11 @@ func ShortList(names []string) string {
 	}
 	return strings.Join(names, ", ")
 }
+
+// FirstLines returns the first lines, and one that counts the others.
+func FirstLines(lines []string, most int) []string {
+	if more := len(lines) - most; more > 0 {
+		return append(lines[:most:most], fmt.Sprintf("and %d more", more))
+	}
+	return lines
+}

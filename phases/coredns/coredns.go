@@ -6,6 +6,7 @@ package coredns
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/addons"
@@ -89,5 +90,17 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	if c.Network.InstalledLater() { // its pods start when there is a network
 		return append(tasks, apply), nil
 	}
-	return append(tasks, apply, answers), nil
+	return slices.Concat(tasks, []plan.Task{apply, answers}, p.followNameServers(c)), nil
+}
+
+// followNameServers returns a task for each node that may have pods of CoreDNS from an earlier run.
+func (p Phase) followNameServers(c phases.Cluster) []plan.Task {
+	var tasks []plan.Task
+	for _, h := range c.Nodes() {
+		if c.Facts[h.Name].KubeletRuns {
+			steps := step.List{step.CurrentNameServers{As: c.AsKubelet()}}
+			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "name-servers", Steps: steps, Needs: []plan.ID{Works(c)}})
+		}
+	}
+	return tasks
 }

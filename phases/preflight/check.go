@@ -74,7 +74,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 				continue
 			}
 			severity := c.severity
-			if slices.Contains(demote, c.name) {
+			if slices.Contains(demote, c.name) || f.Cluster != "" && f.Kubeadm == nil && slices.Contains(onlyStopInstalls, c.name) {
 				severity = Warning
 			}
 			findings = append(findings, Finding{h.Name, c.name, severity, measured, c.wanted, c.remedyFor(s)})
@@ -82,6 +82,9 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 	}
 	return findings
 }
+
+// onlyStopInstalls are checks whose errors are warnings on an installed host, where they must not prevent a repair.
+var onlyStopInstalls = []string{"foreign-kubernetes", "unit-overrides"}
 
 // Errors counts the findings that stop an install.
 func Errors(findings []Finding) int {

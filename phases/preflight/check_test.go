@@ -217,6 +217,8 @@ var tried = []struct {
 	{"ports", cp, func(f *facts.Facts) { f.Listening, f.Cluster = []int{6443}, "demo" }, ""},
 	{"ingress-ports", worker, func(f *facts.Facts) { f.Listening, f.Cluster = []int{22, 80, 443}, "demo" }, "in use: 80, 443"},
 	{"ingress-ports", cp, func(f *facts.Facts) { f.Listening = []int{80} }, ""},
+	{"container", worker, func(f *facts.Facts) { f.Container = "lxc" }, "the host is a container of lxc"},
+	{"address-as-name", host("203.0.113.5", inventory.Worker), func(*facts.Facts) {}, "the host is named 203.0.113.5"},
 	{"cpu-mhz", worker, func(f *facts.Facts) { f.CPUMHz = false }, "/proc/cpuinfo has no cpu MHz"},
 	{"cpu-mhz", etcd, func(f *facts.Facts) { f.CPUMHz = false }, ""},
 	{"resolv-conf", worker, func(f *facts.Facts) { f.Resolver = "" }, "none"},

@@ -46,7 +46,7 @@ var checks = []check{
 	},
 		"amd64 or arm64", "use another machine: there are no programs for this one"},
 	{"cluster", Error, otherCluster,
-		"no cluster, or this one", "run `muster reset` with the inventory of that cluster first"},
+		"no cluster, or this one", "if `cluster:` was edited in the inventory, restore the former name; otherwise check the host's address. To delete that cluster, run `muster reset` with its inventory"},
 	{"unchangeable", Error, changed,
 		"the settings that the host was installed with", "undo the edit. To change the address of one of several control planes, run `muster remove` before the edit and `muster join` after it; " +
 			"if all have moved, run `muster backup download` and `muster restore FILE`. Other settings need a new cluster"},
@@ -67,7 +67,7 @@ var checks = []check{
 		"no drop-ins for muster's units", "keep them if they are meant for this cluster"},
 	{"leftovers", Warning, leftovers,
 		"no installation of another Kubernetes", "run its own uninstaller: k3s-uninstall.sh, rke2-uninstall.sh, `k0s reset`, `snap remove microk8s`"},
-	{"firewall-leftovers", Warning, func(s subject) string { return join("chains", leftChains(s)) },
+	{"firewall-leftovers", Warning, func(s subject) string { return unless(len(s.facts.Installed) > 0, join("chains", leftChains(s))) },
 		"no rules of another pod network or service proxy",
 		"uninstall the program that created them, and reboot; muster's service proxy deletes those of kube-proxy"},
 	{"firewall", Warning, unmanagedFirewall,
@@ -78,6 +78,14 @@ var checks = []check{
 		"add the rules of `muster ports HOST -o nftables` or `-o ufw` to these chains; otherwise pods reach no address outside their host"},
 	{"same-name", Warning, func(s subject) string { return join(s.facts.Hostname+" is also the name of", s.namesakes) },
 		"a different host name on each host", "run hostnamectl set-hostname: the cluster uses the inventory's names, but logs and DHCP use the host name"},
+	{"address-as-name", Warning, func(s subject) string {
+		_, err := netip.ParseAddr(s.host.Name)
+		return unless(err != nil, "the host is named "+s.host.Name)
+	}, "a name that is not an IP address", "give the host another name in the inventory before it joins: a node keeps its name when its address changes"},
+	{"container", Warning, func(s subject) string {
+		return unless(s.facts.Container == "", "the host is a container of "+s.facts.Container)
+	},
+		"a machine with a kernel of its own", "use a virtual machine: in a container muster may be unable to load modules and set kernel parameters"},
 	{"same-machine", Error, twins,
 		"a different machine-id on each host", "on a cloned machine, run: rm /etc/machine-id /var/lib/dbus/machine-id; systemd-machine-id-setup; reboot"},
 	{"address", Error, missingAddress,

@@ -127,7 +127,11 @@ func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, dropIns 
 	var all struct {
 		Plugins map[string]struct {
 			Snapshotter string
-			Containerd  struct {
+			Registry    struct {
+				ConfigPath string `toml:"config_path"`
+				Mirrors    map[string]struct{}
+			}
+			Containerd struct {
 				Default  string `toml:"default_runtime_name"`
 				Runtimes map[string]struct{}
 			}
@@ -141,6 +145,9 @@ func (c ContainerdAccepted) checkAll(ctx context.Context, h *host.Host, dropIns 
 	cri, snapshotter := all.Plugins["io.containerd.cri.v1.runtime"].Containerd, all.Plugins["io.containerd.cri.v1.images"].Snapshotter
 	if _, is := cri.Runtimes[cri.Default]; !is {
 		return fmt.Errorf("the default runtime %q is not defined", cri.Default)
+	}
+	if r := all.Plugins["io.containerd.cri.v1.images"].Registry; r.ConfigPath != "" && len(r.Mirrors) > 0 {
+		return errors.New("with registry.mirrors it runs without CRI: list mirrors under the inventory's key `registries` instead")
 	}
 	_, builtIn := all.Plugins["io.containerd.snapshotter.v1."+snapshotter]
 	if _, proxied := all.Proxies[snapshotter]; !builtIn && !proxied {

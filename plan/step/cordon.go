@@ -5,6 +5,7 @@ package step
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/muster-project/muster/host"
 )
@@ -80,8 +81,29 @@ func (c Cordon) Do(ctx context.Context, h *host.Host) error {
 			patch.Spec = map[string]any{"unschedulable": true}
 		default:
 			patch.Metadata.Annotations = map[string]any{CordonNote: nil}
-			patch.Spec = map[string]any{"unschedulable": nil}
+			if !slices.ContainsFunc(n.Metadata.ManagedFields, fieldOwner.cordonsWithoutNote) {
+				patch.Spec = map[string]any{"unschedulable": nil}
+			}
 		}
 		return nil
 	})
+}
+
+// fieldOwner is an entry of a node's managedFields.
+type fieldOwner struct {
+	FieldsV1 struct {
+		Metadata struct {
+			Annotations map[string]struct{} `json:"f:annotations"`
+		} `json:"f:metadata"`
+		Spec struct {
+			Unschedulable *struct{} `json:"f:unschedulable"`
+		} `json:"f:spec"`
+	}
+}
+
+// cordonsWithoutNote reports whether another client than muster has cordoned the node. muster's annotation
+// outlives `kubectl uncordon`, and so does not show whose the present cordon is.
+func (o fieldOwner) cordonsWithoutNote() bool {
+	_, noted := o.FieldsV1.Metadata.Annotations["f:"+CordonNote]
+	return o.FieldsV1.Spec.Unschedulable != nil && !noted
 }

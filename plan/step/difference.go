@@ -172,3 +172,16 @@ func (c change) difference() string {
 	}
 	return text + hunks
 }
+
+// Refusal returns the error with which a step that is not done would fail, or "" if that is not known before it runs.
+func Refusal(ctx context.Context, h *host.Host, s Step) string {
+	switch s := s.(type) {
+	case NoObject:
+		return s.Reason
+	case ManifestsAccepted, Unshared: // whose Do changes nothing
+		if err := s.Do(ctx, h); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
+}

@@ -30,8 +30,10 @@ type Event struct {
 	Restarts bool `json:",omitempty"`
 	// Present is a checksum of what the step would overwrite, and Difference how that would change, without secrets.
 	// They are set by a check that asks for them; see Inspect.
-	Present, Difference string   `json:",omitempty"`
-	Cause               string   `json:",omitempty"`
-	Evidence            []string `json:",omitempty"`
-	Remedy              string   `json:",omitempty"` // what to do about it, if that is known
+	Present, Difference string `json:",omitempty"`
+	// Refusal is set by such a check if the step would fail, as it only verifies something.
+	Refusal  string   `json:",omitempty"`
+	Cause    string   `json:",omitempty"`
+	Evidence []string `json:",omitempty"`
+	Remedy   string   `json:",omitempty"` // what to do about it, if that is known
 }

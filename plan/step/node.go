@@ -21,6 +21,7 @@ type node struct {
 		ResourceVersion string
 		Annotations     map[string]string
 		Finalizers      []string
+		ManagedFields   []fieldOwner
 	}
 	Spec struct {
 		PodCIDR       string

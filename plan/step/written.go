@@ -128,3 +128,16 @@ func lastExecuted(h *host.Host, s Step) (last time.Time) {
 	}
 	return last
 }
+
+// Edited reports whether a file that a step has written was changed or deleted. Certificates and keys, which services
+// renew, only have to exist.
+func Edited(h *host.Host, name string) bool {
+	if strings.HasPrefix(name, "/run/") || writtenSum(h, name) == "" {
+		return false
+	}
+	if strings.Contains(name, "/pki/") {
+		info, err := os.Stat(h.Path(name))
+		return err != nil || info.Size() == 0
+	}
+	return isEdited(h, name)
+}

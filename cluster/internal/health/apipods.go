@@ -43,6 +43,7 @@ func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter,
 			continue
 		}
 		if pod.Finding != nil {
+			adviseOnNetwork(pod.Finding)
 			return pod, nil
 		}
 		a.mu.Lock()
@@ -56,4 +57,11 @@ func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter,
 		return pod, nil
 	}
 	return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no control plane has created a test pod: %v", err))}, nil
+}
+
+// adviseOnNetwork replaces the remedy for a pod that does not start with a pod network of the user's.
+func adviseOnNetwork(f *diagnose.Finding) {
+	if f != nil && severityOf(*f) == diagnose.Error {
+		f.Remedy = "read the logs of the network's pod on this node, which `kubectl get pods -A -o wide` lists"
+	}
 }

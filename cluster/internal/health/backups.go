@@ -35,6 +35,8 @@ func (l *look) backups(ctx context.Context) {
 		}
 		if f := unfinished(found[i].LastRun, now, l.cluster.Backup.Every); f != nil {
 			h.found(f)
+		} else if f := lost(found[i]); f != nil {
+			h.found(f)
 		} else {
 			h.foundFirst(l.failedRun(ctx, host))
 		}
@@ -99,4 +101,19 @@ func outdated(created, now time.Time, every time.Duration) *diagnose.Finding {
 		return nil
 	}
 	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", wording.UTCMinute(created), every))
+}
+
+// lost is the finding that the backup of the latest run was damaged or deleted afterwards.
+func lost(s backup.Snapshots) *diagnose.Finding {
+	var f *diagnose.Finding
+	switch {
+	case len(s.Backups) > 0 && !s.Backups[0].Restorable:
+		f = diagnose.NoBackup("its newest backup cannot be restored", s.Backups[0].Backup.Name+": "+s.Backups[0].Problem)
+	case len(s.Backups) == 0 && s.LastRun != nil && s.LastRun.Backup != nil:
+		f = diagnose.NoBackup("its backups were deleted")
+	default:
+		return nil
+	}
+	f.Remedy = "`systemctl start muster-backup` on HOST creates a new one; then find out what has changed " + templates.BackupDir
+	return f
 }

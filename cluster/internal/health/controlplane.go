@@ -10,7 +10,6 @@ import (
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -43,38 +42,6 @@ func (l *look) controlPlane(ctx context.Context) {
 	if l.status.Etcd != nil {
 		s := SurvivalOf(l.cluster.Inventory, l.status.Etcd.Members, l.status.APIServers)
 		l.status.Survival = &s
-	}
-}
-
-// workTester is a Hosts that can write to the API; *pool.Pool is one.
-type workTester interface {
-	TryWork(ctx context.Context, name string, as host.Credentials) ([]diagnose.Finding, error)
-}
-
-// work has one control plane do through the API what users do, unless that is known to fail.
-func (l *look) work(ctx context.Context) {
-	tester, ok := l.hosts.(workTester)
-	alarmed := l.status.Etcd != nil && slices.ContainsFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return len(m.Alarms) > 0 })
-	if !ok || l.noAPI != nil || alarmed {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*query.PodTimeout)
-	defer cancel()
-	for _, name := range l.answering(inventory.ControlPlane) {
-		h := l.host(name)
-		if _, serves := l.servers[name]; !serves || len(h.Units) > 0 {
-			continue
-		}
-		findings, err := tester.TryWork(ctx, name, l.cluster.AsAdmin())
-		if CannotTest(err) != nil { // which the test of its pod reports
-			continue
-		} else if err != nil {
-			h.found(diagnose.Unreachable(err))
-		}
-		for _, f := range findings {
-			h.found(&f)
-		}
-		return
 	}
 }
 

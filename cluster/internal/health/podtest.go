@@ -14,7 +14,6 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -63,7 +62,7 @@ func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Befor
 	begun, reported := time.Now(), ""
 	err = poll.Until(ctx, func(ctx context.Context) (bool, error) {
 		l := newPodLook(inv, hosts, s, t.Hosts)
-		aims, err := l.aims()
+		aims, err := Aims(l.cluster)
 		if err != nil {
 			return false, err
 		}
@@ -102,15 +101,11 @@ type podLook struct {
 
 // newPodLook has the named nodes, or all. Control planes get a pod in any case, for the others to connect to.
 func newPodLook(inv inventory.Inventory, hosts Hosts, s Before, named []string) podLook {
-	l := podLook{&look{hosts: hosts, cluster: phases.Cluster{Inventory: inv}, pods: make([]diagnose.Pod, len(inv.Hosts))}, map[string]bool{}}
-	for _, h := range inv.Hosts {
-		st := Host{Name: h.Name, Address: h.Address.String(), Node: "-"}
-		for _, r := range h.Roles {
-			st.Roles = append(st.Roles, string(r))
-		}
+	l := podLook{newLook(inv, hosts), map[string]bool{}}
+	for i, h := range inv.Hosts {
+		st := &l.status.Hosts[i]
 		l.tested[h.Name] = h.IsNode() && s.LeftOut[h.Name] == nil && (len(named) == 0 || slices.Contains(named, h.Name))
 		st.Asked = l.tested[h.Name] || h.Has(inventory.ControlPlane) && s.Facts[h.Name].Cluster != ""
-		l.status.Hosts = append(l.status.Hosts, st)
 	}
 	return l
 }

@@ -56,10 +56,9 @@ func (l *look) bare(ctx context.Context, host string) bool {
 	return errors.As(err, &exit)
 }
 
-// shim asks a node's shim; nil when there is no answer, which the state of its
-// unit explains.
+// shim asks a node's shim; nil when there is no answer, which its probe reports.
 func (l *look) shim(ctx context.Context, host string) *Shim {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout/3)
 	defer cancel()
 	out, err := l.hosts.Run(ctx, host, templates.BinDir+"/containerd-shim-muster-v2", "status")
 	var st Shim

@@ -237,7 +237,9 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 		return w.Value(connectivity.Service{Addresses: []netip.Addr{netip.MustParseAddr("10.96.0.77")}, NodePort: 30123, DiscardNodePort: 30124})
 	case protocol.OpWork:
 		return w.Value([]diagnose.Finding{})
-	case protocol.OpServeHost:
+	case protocol.OpExamine:
+		return w.Value(diagnose.Examination{})
+	case protocol.OpServeHost, protocol.OpTrial:
 		return w.Value(protocol.Ack{})
 	case protocol.OpMeasure:
 		return w.Value(n.measure(r.Loads))

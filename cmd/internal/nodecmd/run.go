@@ -19,6 +19,7 @@ var commands = []struct {
 	run        func(ctx context.Context, args []string, in io.Reader, out io.Writer) error
 }{
 	{"serve", "be driven by muster over stdin and stdout", serve},
+	{"trial", "undo a change that is not confirmed, unless the host works", trial},
 	{"cni-config", "write the CNI configuration from flannel's subnet file", cniConfig},
 	{"reconcile", "keep a node's pod network as muster made it", reconcile},
 	{"balance", "relay this node's connections to API servers that are ready", balance},

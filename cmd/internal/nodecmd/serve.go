@@ -26,26 +26,47 @@ func serve(ctx context.Context, _ []string, in io.Reader, out io.Writer) error {
 	if os.Geteuid() != 0 {
 		return errors.New("serve: needs root; log in as root or as a user with sudo")
 	}
-	// What muster writes and finds must not depend on the login.
-	syscall.Umask(0o022)
-	if err := os.Setenv("PATH", local.Path); err != nil {
+	a, err := newAgent()
+	if err != nil {
 		return err
 	}
 	session, err := protocol.Server(stdio{polled(in), out})
 	if err != nil {
 		return err
 	}
-	api := &local.API{}
-	host := &host.Host{Root: "/", Units: &local.Systemd{}, Exec: local.Exec{}, Now: time.Now, API: api}
-	sharing := &peer.Peer{Host: host, Session: session}
-	host.Upstream = agent.Upstream{Session: session, Peer: sharing}
-	api.Path = host.Path
-	journal, err := agent.OpenJournal(host)
+	a.Peer = &peer.Peer{Host: a.Host, Session: session}
+	a.Host.Upstream = agent.Upstream{Session: session, Peer: a.Peer}
+	return a.Serve(ctx, session)
+}
+
+// trial runs as a transient unit while a change is not confirmed.
+func trial(ctx context.Context, args []string, _ io.Reader, out io.Writer) error {
+	if len(args) != 1 {
+		return errors.New("usage: muster-node trial NAME")
+	}
+	a, err := newAgent()
 	if err != nil {
 		return err
 	}
-	a := &agent.Agent{Host: host, Journal: journal, Version: buildversion.Version, Peer: sharing}
-	return a.Serve(ctx, session)
+	outcome, err := a.WatchTrial(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(out, outcome)
+	return err
+}
+
+func newAgent() (*agent.Agent, error) {
+	// What muster writes and finds must not depend on the login.
+	syscall.Umask(0o022)
+	if err := os.Setenv("PATH", local.Path); err != nil {
+		return nil, err
+	}
+	api := &local.API{}
+	h := &host.Host{Root: "/", Units: &local.Systemd{}, Exec: local.Exec{}, Now: time.Now, API: api}
+	api.Path = h.Path
+	journal, err := agent.OpenJournal(h)
+	return &agent.Agent{Host: h, Journal: journal, Version: buildversion.Version}, err
 }
 
 // polled gives a pipe to the runtime's poller. os.Stdin is read by blocking

@@ -15,6 +15,9 @@ func ListPods(get func(path string) ([]byte, error), path string) ([]Pod, error)
 	var all []Pod
 	var last Pod // lists are sorted by name, so replicas follow each other
 	err := kube.Each(get, path, func(p Pod) {
+		if p.Metadata.Namespace == kube.System && p.Metadata.Labels[kube.TestLabel] != "" { // it is deleted within seconds
+			return
+		}
 		maps.DeleteFunc(p.Metadata.Annotations, func(key, _ string) bool { return key != mirrorPod && key != safeToEvict && key != safeVolumes })
 		if len(p.Metadata.Annotations) == 0 {
 			p.Metadata.Annotations = nil

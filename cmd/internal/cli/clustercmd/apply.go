@@ -14,7 +14,8 @@ import (
 
 type applyOptions struct {
 	session.Flags
-	apply cluster.ApplyOptions
+	apply      cluster.ApplyOptions
+	keepFailed bool
 }
 
 // NewApplyCommand returns the command apply.
@@ -26,6 +27,7 @@ func NewApplyCommand() *cobra.Command {
 		Example: "muster apply\nmuster apply w-1 w-2\nmuster apply friday.plan",
 		Long: "Makes the cluster, or the named hosts of it, as the inventory says: installs what is missing, mends what was changed, and restarts " +
 			"only what has to be. `muster plan` says beforehand what that is.\n\n" +
+			"One host of each kind goes first. If a host fails a health probe that it passed before, the run stops, and the change is taken back there.\n\n" +
 			"With the FILE of `muster plan -o FILE` it does exactly that. If anything has changed since, it lists what, and changes nothing; the exit code is 8 then.\n\n" +
 			"If the version of Kubernetes in the inventory has changed, all hosts are upgraded in turn, after a backup: each node is drained before. `muster rollback` returns to the version before.\n\n" +
 			"A bundle with the next minor version of etcd upgrades its members first, in a run of its own.\n\n" +
@@ -40,6 +42,7 @@ func NewApplyCommand() *cobra.Command {
 	session.AddConverge(cmd, &o.apply.Converge)
 	o.AddYes(cmd)
 	cmd.Flags().BoolVar(&o.apply.All, "all", false, "change nothing unless every host can be reached")
+	cmd.Flags().BoolVar(&o.keepFailed, "keep-failed", false, "leave the change on a host that it breaks, for debugging")
 	return cmd
 }
 
@@ -49,5 +52,6 @@ func (o *applyOptions) run(ctx context.Context, c *session.Session, args []strin
 		return err
 	}
 	o.apply.Hosts, o.apply.Ignore, o.apply.Saved = args, o.Ignore, then
+	c.Options.KeepFailed = o.keepFailed
 	return c.Report(c.Apply(ctx, o.apply))
 }

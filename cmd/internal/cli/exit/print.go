@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
@@ -18,6 +19,7 @@ import (
 // Print shows an error, each of several on its own, with the evidence
 // that was found at the place where it happened.
 func Print(s console.Streams, err error) {
+	gated := slices.ContainsFunc(errtree.Flatten(err), ofGate) // whose remedy replaces those of the steps
 	for _, e := range errtree.Flatten(err) {
 		s.Notef("muster: %v", e)
 		var failed *plan.Error
@@ -25,15 +27,23 @@ func Print(s console.Streams, err error) {
 			for _, line := range failed.Evidence {
 				s.Notef("    %s", line)
 			}
-			if remedy := remedyFor(failed); remedy != "" {
+			if remedy := remedyFor(failed); remedy != "" && gated == ofGate(e) {
 				s.Notef("  next: %s", remedy)
 			}
 		}
 	}
 }
 
+func ofGate(err error) bool {
+	failed, is := errors.AsType[*plan.Error](err)
+	return is && failed.Phase == plan.GatePhase
+}
+
 // remedyFor says what to do about a failed step.
 func remedyFor(e *plan.Error) string {
+	if e.Phase == plan.GatePhase {
+		return e.Remedy
+	}
 	if e.Remedy != "" {
 		return fmt.Sprintf("on %s: %s", e.Host, e.Remedy)
 	}

@@ -63,7 +63,7 @@ func (p *Fleet) Follow(c fleet.Cluster, a fleet.Activity, work func(func(cluster
 		p.update(w, "is tested", nil)
 	}
 	err := work(func(e cluster.Event) {
-		if e.Kind == cluster.EventProgress {
+		if e.Kind == cluster.EventProgress || e.Kind == cluster.EventGate {
 			p.update(w, e.Text, nil)
 		}
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/screen"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )
@@ -70,6 +71,10 @@ func (r *Reporter) Event(e cluster.Event) {
 			r.OnTask(e.Task)
 		}
 		run.event(e.Task)
+	case cluster.EventGate:
+		if run != nil {
+			run.Line(screen.Line(e.Text))
+		}
 	case cluster.EventHostEnded:
 		if run != nil {
 			run.ended(e.Text)

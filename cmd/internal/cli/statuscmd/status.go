@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/internal/prose"
 )
 
@@ -32,10 +33,9 @@ func NewStatusCommand() *cobra.Command {
 		Short:   "Show the health of the cluster and its hosts",
 		Example: "muster status\nmuster status w-1 -o yaml",
 		Long: "Show whether the cluster is healthy and would survive the loss of a control plane now, and how\n" +
-			"etcd, the API servers and the hosts are. On each node a pod is started and taken away again,\n" +
-			"and what pods need is tried from there: pods of other nodes, the API, DNS.\n" +
-			"Through the API it tests a write, the admission of a pod, a controller, the scheduler\n" +
-			"and the connections to the kubelets.\n" +
+			"etcd, the API servers and the hosts are. Each service is probed. On each node a pod is started through the API,\n" +
+			"its log is read, and it connects to pods of other nodes, the API, DNS and a new Service.\n" +
+			"A controller and the scheduler are tested too. Each cause is printed once, with its symptoms below it.\n" +
 			"The exit code is 0 if all is well and 1 if not; docs/troubleshooting.md explains what is found.",
 		SuggestFor: []string{"get", "health"},
 		RunE:       o.RunE(session.Visits, o.run),
@@ -95,22 +95,9 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		t.AppendRow(append(append(table.Row{h.Name, h.Node, h.Version}, podCells(h.Pod)...), services))
 	}
 	t.Render()
-	with := map[string][]string{} // hosts, by the text of a finding, which is shown once
-	for _, h := range st.Hosts {
-		for _, f := range h.Findings {
-			with[render.FindingText("", f)] = append(with[render.FindingText("", f)], h.Name)
-		}
-	}
 	var below strings.Builder
-	for _, h := range st.Hosts {
-		if len(h.Units) > 0 {
-			below.WriteString("\n" + prose.Wrap("", h.Name+": not running: "+strings.Join(h.Units, ", ")))
-		}
-		for _, f := range h.Findings {
-			if hosts := with[render.FindingText("", f)]; hosts[0] == h.Name {
-				below.WriteString("\n" + render.FindingText(strings.Join(hosts, ", "), f))
-			}
-		}
+	for _, issue := range st.Issues() {
+		below.WriteString("\n" + issueText(issue))
 	}
 	_, err := io.WriteString(out, below.String())
 	return err
@@ -126,4 +113,29 @@ func podCells(p *cluster.Pod) table.Row {
 	}
 	yes := map[bool]string{true: "yes", false: "NO"}
 	return table.Row{"start", fmt.Sprintf("%d of %d", p.Nodes, p.Of), yes[p.API], yes[p.DNS]}
+}
+
+// issueText returns a cause with its remedy, and then its symptoms.
+func issueText(issue cluster.Issue) string {
+	about := strings.Join(issue.Hosts, ", ")
+	if issue.Severity == diagnose.Warning {
+		about = "warning: " + about
+	}
+	text := render.FindingText(about, issue.Finding)
+	if len(issue.Symptoms) == 0 {
+		return text
+	}
+	text += "  symptoms:\n"
+	for i, line := range issue.SymptomLines() {
+		text += prose.Wrap("    ", line)
+		if i == 0 && issue.Otherwise != "" {
+			for _, evidence := range issue.Symptoms[0].Evidence {
+				text += prose.Wrap("        ", evidence)
+			}
+		}
+	}
+	if issue.Otherwise != "" {
+		text += prose.Wrap("  ", "if they remain: "+issue.Otherwise)
+	}
+	return text
 }

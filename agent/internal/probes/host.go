@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probes
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/templates"
+)
+
+// disks finds a directory in which a service cannot write.
+func disks(h *host.Host, present []services.Service) *diagnose.Finding {
+	const minFree = 4 << 20
+	dirs := []string{"/run", "/var/log", "/var/lib/muster", templates.PKIDir, templates.BackupDir}
+	for _, s := range present {
+		dirs = append(append(dirs, s.Data), s.Leaves...)
+	}
+	for _, dir := range dirs {
+		var stat unix.Statfs_t
+		written := strings.HasPrefix(dir, "/var/") || strings.HasPrefix(dir, "/run") || dir == templates.PKIDir
+		if !written || unix.Statfs(h.Path(dir), &stat) != nil {
+			continue
+		}
+		if err := unix.Access(h.Path(dir), unix.W_OK); err != nil {
+			return diagnose.About(dir, "disk-read-only", fmt.Sprintf("%s cannot be written: %v", dir, err))
+		}
+		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree || stat.Files > 0 && stat.Ffree == 0 {
+			return diagnose.About(dir, "disk-full", "the file system of "+dir+" is full")
+		}
+	}
+	return nil
+}
+
+// conntrack finds a table of connections that is 90 % full.
+func conntrack(h *host.Host) *diagnose.Finding {
+	used, _ := strconv.Atoi(read(h, "/proc/sys/net/netfilter/nf_conntrack_count")) // 0 without the module
+	limit, _ := strconv.Atoi(read(h, "/proc/sys/net/netfilter/nf_conntrack_max"))
+	if limit == 0 || used*10 < limit*9 {
+		return nil
+	}
+	return diagnose.About("", "conntrack-full", fmt.Sprintf("the conntrack table has %d of %d entries, and the kernel drops new connections when it is full", used, limit))
+}
+
+// upstream finds pods of CoreDNS that forward to name servers which the host no longer has.
+func upstream(h *host.Host) *diagnose.Finding {
+	pods := step.CurrentNameServers{}.Outdated(h)
+	if len(pods) == 0 {
+		return nil
+	}
+	return diagnose.About("", "dns-upstream", "CoreDNS still has the former name servers of this host", pods...)
+}
+
+func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return kube.Read[diagnose.Node](host.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package probes tests on a host that each installed service does its job, and that the host has what they need.
+package probes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/templates"
+)
+
+// timeout is how long a service on the same host may take to answer.
+const timeout = 15 * time.Second
+
+// Run runs all probes at the same time.
+func Run(ctx context.Context, h *host.Host) diagnose.Probes {
+	present := installed(h)
+	findings := make([]*diagnose.Finding, len(present))
+	var all sync.WaitGroup
+	for i, s := range present {
+		all.Go(func() { findings[i] = probeUnit(ctx, h, s.Unit) })
+	}
+	results := diagnose.Probes{"disks": disks(h, present), "conntrack": conntrack(h), "upstream": upstream(h)}
+	if stray, err := step.StrayPods(h); err == nil {
+		results["addresses"] = diagnose.Stray(stray)
+	}
+	if node, err := readNode(ctx, h); err == nil {
+		node.Spec.Unschedulable = false // which is a decision
+		results["node"] = node.Finding()
+	}
+	all.Wait()
+	for i, s := range present {
+		results[s.Unit] = findings[i]
+	}
+	return results
+}
+
+func installed(h *host.Host) []services.Service {
+	return slices.DeleteFunc(services.All(), func(s services.Service) bool { return !exists(h, templates.UnitDir+"/"+s.Unit) })
+}
+
+func exists(h *host.Host, path string) bool {
+	_, err := os.Stat(h.Target(path))
+	return err == nil
+}
+
+// StartAtBoot reports whether all installed services are enabled and have their programs.
+func StartAtBoot(ctx context.Context, h *host.Host) bool {
+	missing := func(input string) bool { return strings.HasPrefix(input, templates.BinDir) && !exists(h, input) }
+	for _, s := range installed(h) {
+		if state, err := h.Units.State(ctx, s.Unit); err != nil || !state.Enabled || slices.ContainsFunc(s.Inputs, missing) {
+			return false
+		}
+	}
+	return true
+}
+
+func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if f := cmp.Or(diagnose.Unit(limited, h, unit), frozen(h, unit)); f != nil {
+		return f
+	}
+	j := jobs[unit]
+	err := j.try(limited, h)
+	if err == nil {
+		return nil
+	}
+	if limited.Err() != nil {
+		err = fmt.Errorf("no answer within %s", timeout)
+	}
+	if j.fault != "" {
+		return diagnose.About(unit, j.fault, j.failure+": "+diagnose.Reason(err))
+	}
+	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
+}
+
+// frozen finds a service whose processes the kernel does not run.
+func frozen(h *host.Host, unit string) *diagnose.Finding {
+	group := "/sys/fs/cgroup/system.slice/" + unit
+	if read(h, group+"/cgroup.freeze") == "1" {
+		f := diagnose.About(unit, "unit-frozen", unit+" is frozen")
+		f.Remedy = "`systemctl thaw " + unit + "` on HOST lets it continue"
+		return f
+	}
+	for pid := range strings.FieldsSeq(read(h, group+"/cgroup.procs")) {
+		if strings.Contains(read(h, "/proc/"+pid+"/status"), "\nState:\tT") {
+			return diagnose.About(unit, "unit-frozen", fmt.Sprintf("%s is frozen: a signal has stopped its process %s", unit, pid))
+		}
+	}
+	return nil
+}
+
+// read returns the content of a small file, or "" if it cannot be read.
+func read(h *host.Host, path string) string {
+	text, _ := os.ReadFile(h.Path(path))
+	return strings.TrimSpace(string(text))
+}
+
+// field returns the value of a top-level key in a file with lines of "key: value".
+func field(h *host.Host, path, key string) string {
+	_, rest, _ := strings.Cut(read(h, path), "\n"+key+": ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.Trim(value, `"`)
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
+)
+
+// differences is health.Sources.Differences. It only adds explanations, so what cannot be compared is left out.
+func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
+	found := c.failedRuns(ctx, union(hosts, c.ControlPlanes()))
+	if c.retired != nil || c.Artifacts == nil || c.Options.Need != NeedAll {
+		return found
+	}
+	quiet := *c
+	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
+	quiet.Options.Events = func(Event) {}
+	s, err := quiet.observe(ctx)
+	d, _ := quiet.compare(ctx, s, err, Converge{})
+	for host, steps := range d.Drifted {
+		// Only backups read the copy of the inventory.
+		steps = slices.DeleteFunc(steps, func(text string) bool {
+			return strings.HasSuffix(text, templates.InventoryPath) || strings.HasSuffix(text, templates.InventoryFilesPath)
+		})
+		if len(steps) == 0 {
+			continue
+		}
+		f := diagnose.About("", "drift", "it differs from the inventory", prose.FirstLines(steps, 5)...)
+		if slices.ContainsFunc(steps, func(text string) bool { return strings.HasPrefix(text, "object ") }) {
+			f.Subject = health.Objects
+		}
+		if s.Applied != nil {
+			f.Remedy = "another inventory was applied last: read `muster plan` before you run `muster apply` with this one"
+		}
+		found[host] = append(found[host], f)
+	}
+	return found
+}
+
+// failedRuns finds the hosts whose last change is a new inventory that has failed, and can be undone.
+func (c *Cluster) failedRuns(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
+	found := map[string][]*diagnose.Finding{}
+	records, _ := c.Pool.History(ctx, hosts, "")
+	for host, runs := range records {
+		good := slices.IndexFunc(runs, func(r history.Run) bool { return r.Outcome == history.Succeeded && r.Inventory != "" })
+		if good <= 0 {
+			continue
+		}
+		last := runs[0]
+		if last.Outcome != history.Failed || last.Goal != goalApply || last.Inventory == runs[good].Inventory {
+			continue
+		}
+		undoable, _ := c.Pool.Undoable(ctx, []string{host}, []string{last.ID})
+		acts := func(t step.Target) bool { return t.Kind != step.TargetFile && t.Kind != step.TargetDirectory }
+		if u := undoable[host]; wording.NotUndoable(u) == "" && slices.ContainsFunc(u.Targets, acts) {
+			says := fmt.Sprintf("run %s has changed this host on %s, and has failed", last.ID, wording.UTCMinute(last.Begun))
+			found[host] = append(found[host], diagnose.About(last.ID, "last-run", says))
+		}
+	}
+	return found
+}
+
+// withLostQuorum puts the remedy for a lost quorum before an error, if etcd has lost it.
+func (s State) withLostQuorum(err error) error {
+	if _, f := health.LostQuorum(s.Members, s.Facts); err != nil && f != nil {
+		return errors.Join(errors.New(f.Says+": "+f.Remedy), err)
+	}
+	return err
+}

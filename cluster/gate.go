@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+
+	"github.com/muster-project/muster/cluster/internal/gate"
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/history"
+)
+
+const (
+	keptUpgrade = "a new version is not taken back automatically: repair the host and run the same command again, or return with `muster rollback`"
+	keptOther   = "this kind of run is not taken back automatically: repair what `muster status` reports, and run the same command again"
+)
+
+// gatedGoals has the goals that change working hosts, with gate.Config.Keep.
+var gatedGoals = map[string]string{
+	goalApply:             "",
+	goalJoin:              "",
+	goalUpgrade:           keptUpgrade,
+	goalAccept:            keptOther,
+	goalRoles:             keptOther,
+	nameOf[UpgradeEtcd](): keptOther,
+	nameOf[RotateCA]():    keptOther,
+	nameOf[RotateKeys]():  keptOther,
+	nameOf[Rolling]():     "muster cannot take a command or a reboot back: `muster status` shows what to repair on that host",
+}
+
+// runGated runs a plan and records its end. If its goal has a gate, the hosts have to pass that.
+func (c *Cluster) runGated(ctx context.Context, p plan.Plan, r *record) (plan.Report, error) {
+	runner := plan.Runner{Agent: c.Pool.Recording(r.run), Events: r.event}
+	if _, gated := gatedGoals[p.Goal]; !gated {
+		report, err := runner.Run(ctx, p)
+		c.endRecord(ctx, r, p, err)
+		return report, err
+	}
+	pods := false
+	if p.Goal == nameOf[Rolling]() {
+		p = gate.WidenRolling(p)
+	} else {
+		hosts := phases.Cluster{Inventory: c.Inventory.Indexed(), Facts: c.Pool.LastFacts()}
+		p, pods = gate.Widen(p, hosts, func(part plan.Plan) map[plan.ID]bool { return c.Pool.Done(ctx, part) })
+	}
+	g, running := gate.New(ctx, c.gateConfig(p, r.run))
+	if pods {
+		if err := g.Measure(ctx); err != nil {
+			return plan.Report{}, unchanged(err)
+		}
+	}
+	runner.Gate = g
+	runner.Events = func(e plan.Event) {
+		g.Event(e)
+		r.event(e)
+	}
+	report, err := runner.Run(running, p)
+	err = g.Verify(ctx, err)
+	c.endRecord(ctx, r, p, err)
+	return report, g.Finish(ctx, err)
+}
+
+func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
+	config := gate.Config{
+		Inventory: c.Inventory, Facts: c.Pool.LastFacts(), Plan: p, Run: run, Hosts: c.Pool, Keep: gatedGoals[p.Goal], Timeout: c.healthTimeout(),
+		Probe: func(ctx context.Context, hosts []string) (map[string]diagnose.Probes, error) {
+			return health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts)
+		},
+		Report: func(text string) { c.emit(EventGate, text) },
+	}
+	if config.Keep != "" {
+		return config
+	}
+	config.Timeout /= 2 // no pod has moved, and the wait prolongs the outage
+	if c.Options.KeepFailed {
+		config.Keep = "the failed state is kept: `muster status` examines it, and `muster undo` restores the former one"
+	}
+	return config
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/addons"
+	"github.com/muster-project/muster/phases/coredns"
+	"github.com/muster-project/muster/plan"
+)
+
+// Verify probes what no slot has covered: hosts whose tasks have not all run, CoreDNS and the add-ons, and a new pod network.
+// It returns the error of the run, which is not nil if a host has failed the gate.
+func (g *Gate) Verify(ctx context.Context, failure error) error {
+	defer g.stop(nil)
+	if g.before == nil || ctx.Err() != nil {
+		return failure
+	}
+	hosts := slices.Sorted(maps.Keys(g.before))
+	errs := make([]error, len(hosts))
+	if len(g.rejected()) == 0 {
+		var all sync.WaitGroup
+		for i, host := range hosts {
+			all.Go(func() { errs[i] = g.verify(ctx, host, failure == nil) })
+		}
+		all.Wait()
+	}
+	if len(g.rejected()) > 0 {
+		return errors.Join(failure, errStopped)
+	}
+	return cmp.Or(failure, cmp.Or(errs...))
+}
+
+func (g *Gate) verify(ctx context.Context, host string, complete bool) error {
+	p := g.hosts[host]
+	pods := slices.ContainsFunc(g.Plan.Tasks, func(t plan.Task) bool { return t.Host == host && appliesPods(t) }) &&
+		p.changed(coredns.Phase{}.Name(), addons.Phase{}.Name())
+	var v *verdict
+	var err error
+	switch {
+	case p.slots > 0:
+		v, err = g.judge(ctx, host, 0, false)
+	case pods && g.podsFailed != nil && g.before[host].Passed(health.ProbeAddons):
+		v = &verdict{pods: true, findings: []*diagnose.Finding{{Says: "the step \"" + g.podsFailed.Step + "\" has failed"}}}
+	case complete && (pods || g.newNetwork && g.Inventory.Network.Proxy != inventory.NoProxy && len(g.before) == len(g.Inventory.Hosts)):
+		if v, err = g.judge(ctx, host, g.Timeout, false); v != nil {
+			v.witness, v.pods = "", !g.newNetwork
+		}
+	}
+	if v != nil {
+		g.reject(host, v)
+	}
+	return err
+}
+
+func (g *Gate) rejected() []string {
+	return g.hostsWith(func(p *progress) bool { return p.verdict != nil })
+}
+
+func (g *Gate) hostsWith(is func(*progress) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(g.hosts)), func(name string) bool { return !is(g.hosts[name]) })
+}
+
+// Finish takes the change back where that is due. It returns the error of Verify with the findings and the state of all hosts.
+func (g *Gate) Finish(ctx context.Context, failure error) error {
+	rejected := g.rejected()
+	if len(rejected) == 0 {
+		return failure
+	}
+	others := slices.DeleteFunc(errtree.Flatten(failure), func(err error) bool {
+		return errors.Is(err, errStopped) || errtree.Has[*plan.LaneError](err)
+	})
+	host := rejected[max(0, slices.IndexFunc(rejected, func(name string) bool { return g.hosts[name].verdict.witness == "" }))]
+	v := g.hosts[host].verdict
+	e := &plan.Error{Host: host, Phase: plan.GatePhase, Step: "it worked before the change", Cause: errors.New(v.findings[0].Says)}
+	if len(others) == 0 { // a step that has failed has the same log
+		e.Evidence = slices.Clone(v.findings[0].Evidence)
+	}
+	for _, f := range v.findings[1:] {
+		e.Evidence = append(e.Evidence, "symptom: "+f.Says)
+	}
+	var changes []string
+	for _, c := range g.hosts[host].changes {
+		changes = append(changes, "changed: "+c.step)
+	}
+	e.Evidence = append(e.Evidence, prose.FirstLines(changes, 12)...)
+
+	var states map[string]string
+	switch {
+	case v.witness != "":
+		e.Remedy = v.witness + " fails in the same way and was not being changed, so nothing was taken back: repair what `muster status` reports, and run the same command again"
+		g.confirmAll(ctx)
+	case g.Keep != "":
+		e.Remedy = g.Keep
+	case g.hosts[host].slots == 0 && !v.pods:
+		e.Remedy = "the pod network can only be changed on all hosts together: `muster undo` restores the former one"
+	default:
+		states = g.takeBack(ctx)
+		e.Remedy = "correct the inventory, and run `muster apply` again"
+		if slices.ContainsFunc(g.hostsWith(func(p *progress) bool { return p.passed }), func(name string) bool { return states[name] == "" }) {
+			e.Remedy += "; `muster undo` restores the hosts that still have the change"
+		}
+	}
+	e.Evidence = append(e.Evidence, g.stateLines(states)...)
+	return errors.Join(append(others, e)...)
+}
+
+// confirmAll keeps hosts from undoing a change for a fault that has another cause.
+func (g *Gate) confirmAll(ctx context.Context) {
+	for _, host := range g.hostsWith(func(p *progress) bool { return p.slots > 0 }) {
+		if err := g.Hosts.SetTrial(ctx, host, nil); err != nil {
+			g.Report(fmt.Sprintf("%s may undo the change by itself: %v", host, err))
+		}
+	}
+}
+
+// takeBack undoes the run on the hosts that have failed, and on those that were stopped in the middle of it. It returns their states.
+func (g *Gate) takeBack(ctx context.Context) map[string]string {
+	hosts := g.hostsWith(func(p *progress) bool { return p.verdict != nil || p.slots > 0 && len(p.changes) > 0 })
+	g.Report("taking the change back on " + prose.ShortList(hosts))
+	results := make([]string, len(hosts))
+	var all sync.WaitGroup
+	for i, host := range hosts {
+		all.Go(func() { results[i] = g.takeBackOn(ctx, host) })
+	}
+	all.Wait()
+	states := map[string]string{}
+	for i, host := range hosts {
+		states[host] = results[i]
+	}
+	return states
+}
+
+func (g *Gate) takeBackOn(ctx context.Context, host string) string {
+	v := g.hosts[host].verdict
+	u, err := g.Hosts.TakeBack(ctx, host, protocol.Trial{Run: g.Run, OnlyObjects: v != nil && v.pods})
+	switch {
+	case errtree.Has[*protocol.RemoteError](err):
+		return "NOT taken back: " + err.Error() + "; `muster undo` tries again"
+	case err != nil:
+		return "not reached; it undoes the change by itself within 6 minutes, unless it works or was rebooted"
+	case len(u.Targets) == 0:
+		return "NOT taken back: " + cmp.Or(wording.NotUndoable(u), "the run has changed nothing there that could be restored")
+	}
+	switch v, err := g.judge(ctx, host, g.Timeout, v != nil && v.findings[0].Fault == "host-unreachable"); {
+	case err != nil:
+		return "taken back, and not tested: " + err.Error()
+	case v != nil:
+		return "taken back, and STILL FAILS (see `muster status`): " + v.findings[0].Says
+	}
+	return "taken back, and works again"
+}
+
+// stateLines returns a line for each state that hosts are in.
+func (g *Gate) stateLines(known map[string]string) []string {
+	hosts := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
+		state := cmp.Or(known[name], g.hosts[name].state())
+		hosts[state] = append(hosts[state], name)
+	}
+	var lines []string
+	for state, names := range hosts {
+		lines = append(lines, prose.ShortList(names)+": "+state)
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+func (p *progress) state() string {
+	switch {
+	case p.verdict != nil:
+		return "has the change, and fails its probes"
+	case p.slots > 0:
+		return "has a part of the change"
+	case p.passed:
+		return "has the change, and passed its probes"
+	case len(p.changes) > 0:
+		return "has new files or objects; no service was restarted"
+	}
+	return "not changed"
+}

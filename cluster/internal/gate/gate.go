@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package gate stops a run at the first host that a change breaks, and takes the change back there.
+//
+// Before the first host is disturbed, all are probed (package health). A host returns its slot when it passes what it
+// passed then. A witness, which is a host that is not being changed, is probed with it: a probe that fails on both
+// has another cause, so the run stops and nothing is taken back.
+package gate
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/proxier"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/history"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
+)
+
+// Hosts are the connections to the hosts; *pool.Pool is one.
+type Hosts interface {
+	SetTrial(ctx context.Context, host string, t *protocol.Trial) error
+	TakeBack(ctx context.Context, host string, t protocol.Trial) (step.Undoable, error)
+	TryLogin(ctx context.Context, host string) error
+}
+
+// Config describes a run.
+type Config struct {
+	Inventory inventory.Inventory
+	Facts     map[string]facts.Facts
+	Plan      plan.Plan
+	Run       history.Run
+	Hosts     Hosts
+	// Probe is health.Probe.
+	Probe func(ctx context.Context, hosts []string) (map[string]diagnose.Probes, error)
+	// Keep is why nothing is taken back, and what to do instead. It is empty if changes are taken back.
+	Keep string
+	// Timeout is how long a host may fail its probes after a change.
+	Timeout time.Duration
+	// Report is called with the progress.
+	Report func(text string)
+}
+
+// Gate is the plan.Gate of one run.
+type Gate struct {
+	Config
+	stop context.CancelCauseFunc
+
+	measure    sync.Once
+	before     map[string]diagnose.Probes // nil until a host is disturbed
+	kinds      map[string]string
+	unmeasured error
+
+	probing sync.Mutex // a host has one test pod at a time
+
+	mu         sync.Mutex
+	next       *round
+	hosts      map[string]*progress
+	newNetwork bool        // hosts with and without the change cannot reach each other's pods
+	podsFailed *plan.Error // a step of CoreDNS or an add-on
+}
+
+// progress is what a run has done to a host.
+type progress struct {
+	changes []change
+	slots   int // that it holds
+	passed  bool
+	verdict *verdict // nil unless it has failed the gate
+}
+
+type change struct{ phase, step string }
+
+// errStopped ends the tasks of a run when a host has to be taken back. They might wait for that host for minutes.
+var errStopped = errors.New("the run was stopped")
+
+// New returns a gate, and the context for the run. The caller passes the run's events to Event, and then calls Verify and Finish.
+func New(ctx context.Context, c Config) (*Gate, context.Context) {
+	c.Inventory = c.Inventory.Indexed()
+	g := &Gate{Config: c, hosts: map[string]*progress{}}
+	for _, t := range c.Plan.Tasks {
+		g.hosts[t.Host] = &progress{}
+		g.hosts[t.About()] = &progress{}
+	}
+	ctx, g.stop = context.WithCancelCause(ctx)
+	return g, ctx
+}
+
+// Event records what the run changes.
+func (g *Gate) Event(e plan.Event) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if failed, _ := errors.AsType[*plan.Error](e.Err); failed != nil && failed.Step != "" && appliesPods(e.Task) {
+		g.podsFailed = cmp.Or(g.podsFailed, failed)
+	}
+	if e.Step.State != step.Started || e.Step.Index < 0 || e.Step.Index >= len(e.Task.Steps) {
+		return
+	}
+	s := e.Task.Steps[e.Step.Index]
+	if step.Checks.Of(s) {
+		return
+	}
+	p := g.hosts[e.Task.About()]
+	p.changes = append(p.changes, change{e.Task.Phase, e.Step.Text})
+	file, _ := s.(step.File)
+	replacesProxy := e.Task.Phase == proxier.Phase{}.Name() && g.Inventory.Network.Proxy == inventory.NoProxy
+	if p.slots > 0 && g.installed(e.Task.Host) && (file.Path == templates.FlannelNetConfPath || replacesProxy) {
+		g.newNetwork = true
+	}
+}
+
+func (g *Gate) installed(host string) bool { return len(g.Facts[host].Installed) > 0 }
+
+// Measure probes all installed hosts of the plan, unless that was done before.
+func (g *Gate) Measure(ctx context.Context) error {
+	g.measure.Do(func() {
+		hosts := slices.DeleteFunc(g.Plan.Hosts(), func(name string) bool { return !g.installed(name) })
+		if len(hosts) == 0 {
+			return
+		}
+		g.Report("testing " + prose.ShortList(hosts) + " before the change")
+		begun := time.Now()
+		g.before, g.unmeasured = g.Probe(ctx, g.controlPlaneFirst(hosts))
+		g.Timeout = max(g.Timeout, 2*time.Since(begun))
+		g.kinds = map[string]string{}
+		for _, name := range hosts {
+			g.kinds[name] = g.kindOf(name)
+		}
+	})
+	return g.unmeasured
+}
+
+// kindOf includes the probes that a host passes: one that is ill proves nothing for those that are not.
+func (g *Gate) kindOf(name string) string {
+	h, _ := g.Inventory.Host(name)
+	f := g.Facts[name]
+	passed := slices.DeleteFunc(slices.Sorted(maps.Keys(g.before[name])), func(probe string) bool { return !g.before[name].Passed(probe) })
+	kubelet := maps.Clone(g.Inventory.Settings.KubeletOf(h))
+	delete(kubelet, "providerID")
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, h.Roles, f.Arch, f.OS, passed, kubelet, g.Inventory.Settings.SysctlOf(h), h.Setup)))
+}
+
+// Kind implements plan.Gate.
+func (g *Gate) Kind(host string) string { return g.kinds[host] }
+
+// Enter implements plan.Gate.
+func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
+	if err := g.Measure(ctx); err != nil {
+		return err
+	}
+	host := t.About()
+	g.mu.Lock()
+	g.hosts[host].slots++
+	g.mu.Unlock()
+	if g.Keep != "" || g.before[host] == nil {
+		return nil
+	}
+	trial := &protocol.Trial{Run: g.Run, Before: g.before[host], NeedsLogin: isSetup(t.Lane)}
+	if aims, err := health.Aims(phases.Cluster{Inventory: g.Inventory}); err == nil && g.before[host].Passed(health.ProbeAPI) && g.Inventory.Network.CNI != inventory.CustomCNI {
+		aims.DNS = nil // which depends on other hosts
+		trial.Aims = &aims
+	}
+	err := g.Hosts.SetTrial(ctx, host, trial)
+	if errtree.Has[*protocol.RemoteError](err) { // the change may be the repair of that
+		g.Report(fmt.Sprintf("%s cannot undo the change by itself if the connection is lost: %v", host, err))
+		return nil
+	}
+	return err
+}
+
+// Leave implements plan.Gate.
+func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
+	host := t.About()
+	timeout := g.Timeout
+	if failure != nil { // the step has waited already
+		timeout = 0
+	}
+	v, err := g.judge(ctx, host, timeout, isSetup(t.Lane))
+	if err != nil {
+		return err
+	}
+	if v != nil {
+		g.reject(host, v)
+		return errStopped
+	}
+	if failure != nil {
+		return nil
+	}
+	g.mu.Lock()
+	p := g.hosts[host]
+	p.slots--
+	p.passed = true
+	confirms := p.slots == 0 && g.Keep == ""
+	g.mu.Unlock()
+	g.Report(host + " passes its health probes")
+	if confirms {
+		return g.Hosts.SetTrial(ctx, host, nil)
+	}
+	return nil
+}
+
+func (g *Gate) reject(host string, v *verdict) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.hosts[host].verdict = v
+	if g.Keep == "" && v.witness == "" {
+		g.stop(errStopped)
+	}
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gate_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/cluster/internal/gate"
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// world has 20 workers, of which the last ten are arm64, and five may be down. Each has one task that changes it.
+type world struct {
+	// fails reports whether a host fails its one probe.
+	fails func(w *world, host string) bool
+	keep  string
+
+	mu              sync.Mutex
+	changed, undone []string
+	unconfirmed     map[string]bool
+	most            int // hosts that were unconfirmed at once
+}
+
+func (w *world) has(host string) bool {
+	return slices.Contains(w.changed, host) && !slices.Contains(w.undone, host)
+}
+
+func (w *world) SetTrial(_ context.Context, host string, t *protocol.Trial) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.unconfirmed, host)
+	if t != nil {
+		w.unconfirmed[host] = true
+	}
+	w.most = max(w.most, len(w.unconfirmed))
+	return nil
+}
+
+func (w *world) TakeBack(_ context.Context, host string, _ protocol.Trial) (step.Undoable, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.unconfirmed, host)
+	w.undone = append(w.undone, host)
+	return step.Undoable{Targets: make([]step.Target, 1)}, nil
+}
+
+func (*world) TryLogin(context.Context, string) error { return nil }
+
+func (w *world) probe(_ context.Context, hosts []string) (map[string]diagnose.Probes, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	all := map[string]diagnose.Probes{}
+	for _, h := range hosts {
+		all[h] = diagnose.Probes{health.ProbeAPI: nil}
+		if w.fails(w, h) {
+			all[h][health.ProbeAPI] = diagnose.About("", "pod-api", "no API")
+		}
+	}
+	return all, nil
+}
+
+type machine struct {
+	*world
+	name string
+}
+
+func (m machine) Apply(_ context.Context, steps step.List, _ bool, each func(step.Event)) error {
+	time.Sleep(time.Second)
+	each(step.Event{Text: steps[0].String(), State: step.Started})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.changed = append(m.changed, m.name)
+	return nil
+}
+
+// run returns the error with its evidence and remedy.
+func (w *world) run(ctx context.Context) string {
+	w.unconfirmed = map[string]bool{}
+	c := gate.Config{Facts: map[string]facts.Facts{}, Hosts: w, Probe: w.probe, Keep: w.keep, Timeout: time.Minute, Report: func(string) {}}
+	c.Plan.Slots = map[plan.Lane]plan.Slots{plan.Workers: {Max: 5}}
+	for i := range 20 {
+		name := fmt.Sprintf("w-%02d", i)
+		c.Inventory.Hosts = append(c.Inventory.Hosts, inventory.Host{Name: name, Roles: []inventory.Role{inventory.Worker}})
+		c.Facts[name] = facts.Facts{Arch: []string{"amd64", "arm64"}[i/10], Installed: []string{"kubelet.service"}}
+		c.Plan.Tasks = append(c.Plan.Tasks, plan.Task{Host: name, Phase: "kubelet", Lane: plan.Workers, Disrupts: true, Steps: step.List{step.File{Path: "/a"}}})
+	}
+	c.Inventory.Network.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}
+	g, running := gate.New(ctx, c)
+	runner := plan.Runner{Gate: g, Events: g.Event, Agent: func(_ context.Context, host string) (plan.Agent, error) { return machine{w, host}, nil }}
+	_, err := runner.Run(running, c.Plan)
+	err = g.Finish(ctx, g.Verify(ctx, err))
+	if failed, is := errors.AsType[*plan.Error](err); is {
+		return fmt.Sprint(err, failed.Evidence, failed.Remedy)
+	}
+	return fmt.Sprint(err)
+}
+
+func TestGate(t *testing.T) {
+	for name, c := range map[string]struct {
+		world         *world
+		changed, most int
+		undone, says  string
+	}{
+		"a good change uses all slots":     {&world{fails: func(*world, string) bool { return false }}, 20, 5, "", "<nil>"},
+		"a bad change reaches one host":    {&world{fails: (*world).has}, 1, 1, "w-00", "no API [changed: file /a w-00: taken back, and works again w-01,"},
+		"or one of its kind":               {&world{fails: func(w *world, h string) bool { return w.has(h) && h >= "w-10" }}, 11, 5, "w-10", "5 more: has the change, and passed"},
+		"a host that was ill passes":       {&world{fails: func(_ *world, h string) bool { return h == "w-00" }}, 20, 5, "", "<nil>"},
+		"another cause takes nothing back": {&world{fails: func(w *world, _ string) bool { return len(w.changed) > 0 }}, 1, 1, "", "w-19 fails in the same way"},
+		"the failed state is kept":         {&world{fails: (*world).has, keep: "it is kept"}, 1, 0, "", "it is kept"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := c.world
+				says := w.run(t.Context())
+				if len(w.changed) != c.changed || w.most != c.most || strings.Join(w.undone, " ") != c.undone || len(w.unconfirmed) > 0 || !strings.Contains(says, c.says) {
+					t.Errorf("changed %q, %d at once; undone %q; unconfirmed %v: %s", w.changed, w.most, w.undone, w.unconfirmed, says)
+				}
+			})
+		})
+	}
+}
+
+func TestAnIllHostProvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: func(w *world, h string) bool { return h == "w-00" || w.has(h) }}
+		w.run(t.Context())
+		if slices.Sort(w.undone); len(w.changed) != 3 || !slices.Equal(w.undone, []string{"w-01", "w-10"}) {
+			t.Errorf("changed %q, undone %q", w.changed, w.undone)
+		}
+	})
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/controlplane"
+	"github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/kubelet"
+)
+
+// verdict is why a host has failed the gate.
+type verdict struct {
+	findings []*diagnose.Finding // the cause first
+	// witness is a host without the change that fails the same probes, or empty if the change is to blame.
+	witness string
+	// pods is set if the change is one of CoreDNS or an add-on.
+	pods bool
+}
+
+// round is one call of Probe for all hosts that have waited for it.
+type round struct {
+	hosts   []string
+	once    sync.Once
+	witness string
+	results map[string]diagnose.Probes
+	err     error
+}
+
+// probe returns a round that began after the call.
+func (g *Gate) probe(ctx context.Context, host string) *round {
+	g.mu.Lock()
+	g.next = cmp.Or(g.next, &round{})
+	r := g.next
+	r.hosts = append(r.hosts, host)
+	g.mu.Unlock()
+
+	r.once.Do(func() {
+		g.probing.Lock()
+		defer g.probing.Unlock()
+		g.mu.Lock()
+		g.next = nil
+		r.witness = g.witness(r.hosts)
+		g.mu.Unlock()
+		hosts := g.controlPlaneFirst(r.hosts)
+		if r.witness != "" {
+			hosts = append(hosts, r.witness)
+		}
+		r.results, r.err = g.Probe(ctx, hosts)
+	})
+	return r
+}
+
+func (g *Gate) controlPlaneFirst(hosts []string) []string {
+	if i := slices.IndexFunc(hosts, func(name string) bool { return g.has(name, inventory.ControlPlane) }); i > 0 {
+		hosts[0], hosts[i] = hosts[i], hosts[0]
+	}
+	return hosts
+}
+
+func (g *Gate) has(name string, role inventory.Role) bool {
+	h, _ := g.Inventory.Host(name)
+	return h.Has(role)
+}
+
+// witness returns a node that worked and holds no slot, or "". It prefers one that the run reaches last. The caller holds mu.
+func (g *Gate) witness(tested []string) string {
+	found := ""
+	for _, h := range slices.Backward(g.Inventory.Hosts) {
+		before, p := g.before[h.Name], g.hosts[h.Name]
+		if !before.Passed(health.ProbeAPI) || p.slots > 0 || slices.Contains(tested, h.Name) {
+			continue
+		}
+		if !p.passed {
+			return h.Name
+		}
+		found = cmp.Or(found, h.Name)
+	}
+	return found
+}
+
+// judge probes a host until it passes what it passed before. It returns a verdict if that has failed twice and for the timeout,
+// or once without a timeout.
+func (g *Gate) judge(ctx context.Context, host string, timeout time.Duration, login bool) (*verdict, error) {
+	if g.before[host] == nil { // it is new
+		return nil, nil
+	}
+	begun := time.Now()
+	for attempt := 1; ; attempt++ {
+		r := g.probe(ctx, host)
+		if r.err != nil {
+			return nil, r.err
+		}
+		v := g.compare(host, r)
+		if v == nil && login {
+			if err := g.Hosts.TryLogin(ctx, host); err != nil {
+				v = &verdict{findings: []*diagnose.Finding{diagnose.Unreachable(err)}}
+				timeout = min(timeout, time.Second) // many failed logins would get this computer banned
+			}
+		}
+		if v == nil || timeout == 0 || attempt > 1 && time.Since(begun) >= timeout {
+			return v, context.Cause(ctx)
+		}
+		if attempt == 1 {
+			g.Report(host + " does not pass its health probes yet: " + v.findings[0].Says)
+		}
+		if !poll.Sleep(ctx, min(time.Duration(attempt)*time.Second, 5*time.Second)) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// compare returns the verdict of one round, or nil if the host has passed.
+func (g *Gate) compare(host string, r *round) *verdict {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now, p := r.results[host], g.hosts[host]
+	changedAPI := p.changed(controlplane.Phase{}.Name(), etcd.Phase{}.Name())
+	failed := slices.DeleteFunc(now.Regressions(g.before[host]), func(probe string) bool {
+		switch {
+		case probe == health.ProbeAdmission: // a node may fill up at any time
+			return !changedAPI && !p.changed(kubelet.Phase{}.Name())
+		case g.newNetwork && health.UsesPodNetwork(probe):
+			return p.slots > 0 || probe == health.ProbePeers // pods keep their MTU until they are replaced
+		}
+		return health.OnlyWarns(now[probe])
+	})
+	if len(failed) == 0 {
+		return nil
+	}
+	v := &verdict{}
+	for _, probe := range failed {
+		v.findings = append(v.findings, now[probe])
+	}
+	slices.SortStableFunc(v.findings, health.Compare)
+
+	other := r.results[r.witness]
+	own := slices.ContainsFunc(failed, func(probe string) bool { return other[probe] == nil || probe == health.ProbePeers })
+	serves := g.has(host, inventory.ControlPlane) || g.has(host, inventory.Etcd)
+	if breaksOthers := serves && (changedAPI || !other.Passed(health.ProbePod)); !own && !breaksOthers {
+		v.witness = r.witness
+	}
+	return v
+}
+
+func (p *progress) changed(phases ...string) bool {
+	return slices.ContainsFunc(p.changes, func(c change) bool { return slices.Contains(phases, c.phase) })
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
+)
+
+// installed returns the hosts that have answered and have a cluster.
+func (l *look) installed() []string {
+	var all []string
+	for _, h := range l.status.Hosts {
+		if h.Asked && !h.Bare() {
+			all = append(all, h.Name)
+		}
+	}
+	return all
+}
+
+func (l *look) readFacts(ctx context.Context, names []string) {
+	if hosts, ok := l.hosts.(examiner); ok {
+		ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
+		defer cancel()
+		l.facts, _ = hosts.Facts(ctx, names) // a host that returns none has failed its probes too
+	}
+}
+
+// addChecks adds what would stop an install or the pods' traffic. The other warnings of preflight are advice.
+func (l *look) addChecks() {
+	counts := map[string]bool{"forwarding": true}
+	for _, c := range preflight.Explain() {
+		if c.Severity == preflight.Error && c.Name != "cluster" { // which is "other-mark"
+			counts[c.Name] = true
+		}
+	}
+	for _, c := range preflight.Check(l.cluster.Inventory, l.facts, nil) {
+		if counts[c.Check] {
+			f := diagnose.About(c.Check, "host-check", "check "+c.Check+": "+c.Measured, "wanted: "+c.Wanted)
+			f.Remedy = c.Remedy
+			l.host(c.Host).found(f)
+		}
+	}
+}
+
+func (l *look) addLostQuorum() {
+	if l.noAPI == nil {
+		return
+	}
+	known := map[string]facts.Facts{}
+	maps.Copy(known, l.facts)
+	for _, h := range l.status.Hosts {
+		if h.Bare() {
+			known[h.Name] = facts.Facts{}
+		}
+	}
+	if l.status.Etcd == nil {
+		return
+	}
+	if survivor, f := LostQuorum(l.status.Etcd.Members, known); f != nil {
+		l.host(survivor).found(f)
+	}
+}
+
+// LostQuorum returns a finding if so many members of etcd have lost their data that starting them cannot restore
+// the quorum, and a host that still has the data.
+func LostQuorum(members []etcd.Member, known map[string]facts.Facts) (survivor string, _ *diagnose.Finding) {
+	var empty []string
+	for _, m := range members {
+		switch f, asked := known[m.Name]; {
+		case m.Learner || !asked:
+		case f.Database || m.Healthy:
+			survivor = cmp.Or(survivor, m.Name)
+		default:
+			empty = append(empty, m.Name)
+		}
+	}
+	if _, all, _ := query.Voters(members); survivor == "" || all-len(empty) > all/2 {
+		return "", nil
+	}
+	f := diagnose.About("", "quorum-lost", fmt.Sprintf("etcd cannot regain its quorum: its data is lost on %s, and is left on %s", prose.ShortList(empty), survivor))
+	f.Remedy = strings.ReplaceAll(f.Remedy, "HOST", survivor)
+	return survivor, f
+}
+
+// addUnlisted reports nodes that are not ready and have no row, on a control plane.
+func (l *look) addUnlisted() {
+	for _, name := range l.status.Unlisted {
+		if node, is := l.nodes[name]; is && !node.Ready() {
+			l.host(l.answering(inventory.ControlPlane)[0]).found(diagnose.About(name, "node-unlisted", "node "+name+" is NotReady, and the inventory does not have it"))
+		}
+	}
+}
+
+// addDifferences compares the cluster with its inventory if that may explain a finding, and reports whether it has.
+func (l *look) addDifferences(ctx context.Context) bool {
+	unexplained := func(f diagnose.Finding) bool {
+		return f.CausedBy == nil && f.Severity == diagnose.Error && rank(f) > slices.Index(order, "drift")
+	}
+	var hosts []string
+	for i, h := range l.status.Hosts {
+		if l.examined[i].Edited || len(h.Units) > 0 || slices.ContainsFunc(h.Findings, unexplained) {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	if len(hosts) == 0 || l.sources.Differences == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*query.Timeout)
+	defer cancel()
+	found := l.sources.Differences(ctx, hosts)
+	for i, h := range l.status.Hosts {
+		for _, f := range found[h.Name] {
+			if !h.Bare() && !h.has("other-release") {
+				l.status.Hosts[i].found(f)
+			}
+		}
+	}
+	return true
+}

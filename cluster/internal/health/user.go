@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
+)
+
+// workTester is a Hosts that can write to the API; *pool.Pool is one.
+type workTester interface {
+	TryWork(ctx context.Context, name string, as host.Credentials) ([]diagnose.Finding, error)
+}
+
+// These limit the load of test pods on the API server. A pod costs one write of muster for its start, and one for its end.
+const (
+	podsAtOnce    = 100
+	podsPerSecond = 50
+)
+
+// tryAsUser does through the API what users do. With work it tests the controllers, the scheduler and the add-ons too.
+func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
+	l.chooseWriter()
+	var all sync.WaitGroup
+	var ofCluster diagnose.Probes
+	var noService error
+	if l.writer != "" {
+		all.Go(func() { noService = l.createService(ctx, &aims) })
+		if work && l.runsAnywhere(templates.ControllerManagerService) && l.runsAnywhere(templates.SchedulerService) {
+			all.Go(func() { ofCluster = l.work(ctx) })
+		}
+	}
+	l.startPods(ctx)
+	all.Wait()
+	writer := slices.IndexFunc(l.status.Hosts, func(h Host) bool { return h.Name == l.writer })
+	for _, name := range slices.Sorted(maps.Keys(ofCluster)) {
+		l.record(writer, name, ofCluster[name])
+	}
+	if noService != nil {
+		l.record(writer, probeService, diagnose.NotCreated("Service", noService))
+	}
+	if ofCluster[ProbeWork] != nil || !l.runsAnywhere(templates.ControllerManagerService) { // the Service may get no endpoints
+		aims.NewName = ""
+	}
+	aims.FromHost = l.cluster.Network.CNI != inventory.CustomCNI
+	l.each(func(i int, h *Host) { l.reach(ctx, i, h, aims) })
+	l.each(func(_ int, h *Host) { l.end(ctx, h) }) // when no other host needs them any more
+}
+
+// chooseWriter takes a control plane whose API server answers, and prefers one that is being tested. With an alarm etcd refuses all writes.
+func (l *look) chooseWriter() {
+	alarmed := l.status.Etcd != nil && slices.ContainsFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return len(m.Alarms) > 0 })
+	if l.noAPI != nil || alarmed || l.writer != "" {
+		return
+	}
+	for i, h := range l.status.Hosts {
+		if _, serves := l.servers[h.Name]; !serves || l.examined[i].Probes[templates.APIServerService] != nil {
+			continue
+		}
+		if l.examined[i].Probes.Passed(templates.APIServerService) {
+			l.writer = h.Name
+			return
+		}
+		l.writer = cmp.Or(l.writer, h.Name)
+	}
+}
+
+// runsAnywhere reports whether a service may work on at least one control plane.
+func (l *look) runsAnywhere(unit string) bool {
+	for i, h := range l.cluster.Hosts {
+		if h.Has(inventory.ControlPlane) && l.examined[i].Probes[unit] == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// work tests what the cluster has once.
+func (l *look) work(ctx context.Context) diagnose.Probes {
+	tester, ok := l.hosts.(workTester)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*query.PodTimeout)
+	defer cancel()
+	findings, err := tester.TryWork(ctx, l.writer, l.cluster.AsAdmin())
+	if CannotTest(err) != nil { // which the test of its pod reports
+		return nil
+	}
+	if err != nil {
+		return diagnose.Probes{ProbeWork: diagnose.Unreachable(err)}
+	}
+	probes := diagnose.Probes{ProbeWork: nil, ProbeAddons: l.addons(ctx)}
+	for _, f := range findings {
+		if severityOf(f) == diagnose.Error && probes[ProbeWork] == nil {
+			probes[ProbeWork] = &f
+		} else {
+			probes[f.Says] = &f
+		}
+	}
+	return probes
+}
+
+// workload is a Deployment or a DaemonSet.
+type workload struct {
+	Metadata struct {
+		Name          string
+		ManagedFields []struct{ Manager string }
+	}
+	Status struct{ Replicas, AvailableReplicas, DesiredNumberScheduled, NumberAvailable int }
+}
+
+// addons finds workloads of muster in kube-system that have pods, of which none is available.
+func (l *look) addons(ctx context.Context) *diagnose.Finding {
+	var down []string
+	for _, kind := range []string{"deployments", "daemonsets"} {
+		get := query.FromAny(ctx, l.cluster.Inventory, []string{l.writer}, l.hosts)
+		all, err := kube.List[workload](get, kube.In(kube.Group("apps/v1")+"/"+kind, kube.System))
+		if err != nil {
+			return diagnose.About("", "addon-down", "the "+kind+" of kube-system cannot be listed", err.Error())
+		}
+		for _, w := range all {
+			ours := slices.Contains(w.Metadata.ManagedFields, struct{ Manager string }{step.FieldManager})
+			if s := w.Status; ours && s.Replicas+s.DesiredNumberScheduled > 0 && s.AvailableReplicas+s.NumberAvailable == 0 {
+				down = append(down, w.Metadata.Name)
+			}
+		}
+	}
+	if len(down) == 0 {
+		return nil
+	}
+	return diagnose.About("", "addon-down", "no pod of "+prose.ShortList(down)+" is ready")
+}
+
+// createService adds a new Service to the aims of test pods.
+func (l *look) createService(ctx context.Context, aims *diagnose.Aims) error {
+	hosts, ok := l.hosts.(examiner)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	defer cancel()
+	created, err := hosts.CreateService(ctx, l.writer, l.cluster.AsAdmin(), connectivity.ServiceSpec{ForDNS: true})
+	if len(created.Addresses) > 0 {
+		aims.NewName = created.Name + ".kube-system.svc." + l.cluster.Network.Domain + "."
+		aims.NewService = netip.AddrPortFrom(created.Addresses[0], 53)
+	}
+	if CannotTest(err) != nil {
+		return nil
+	}
+	return err
+}
+
+func (l *look) startPods(ctx context.Context) {
+	var starting errgroup.Group
+	starting.SetLimit(podsAtOnce)
+	for i := range l.status.Hosts {
+		if h := &l.status.Hosts[i]; h.Asked {
+			starting.Go(func() error {
+				l.start(ctx, i, h)
+				return nil
+			})
+			poll.Sleep(ctx, time.Second/podsPerSecond)
+		}
+	}
+	_ = starting.Wait() // none returns an error
+}
+
+// podPath has the probes without which a kubelet starts no pod.
+var podPath = []string{templates.ShimService, templates.ContainerdService, templates.KubeletService, templates.BalancerService}
+
+// startPod starts a real pod where that is possible. Otherwise the host tests its runtime and its network by itself.
+func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, error) {
+	probes := l.examined[i].Probes
+	for _, unit := range podPath {
+		if f := probes[unit]; f != nil && (unit != templates.BalancerService || l.writer != "") {
+			return diagnose.Pod{Finding: f}, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
+	defer cancel()
+	hosts, ok := l.hosts.(examiner)
+	if !ok || l.writer == "" || !probes.Passed("node") {
+		return l.created.Start(ctx, l.cluster, l.hosts, st.Name, "")
+	}
+	pod, err := hosts.CreatePod(ctx, l.writer, l.cluster.AsAdmin(), st.Name)
+	if err != nil {
+		pod.Finding = diagnose.NotTried(err.Error())
+	}
+	if pod.Finding == nil || pod.Log != nil {
+		l.record(i, probeLog, pod.Log)
+	}
+	if pod.Finding != nil && pod.Finding.Fault == "pods-untested" {
+		reason := strings.TrimPrefix(pod.Finding.Says, "no pod was tried: ")
+		l.record(i, ProbeAdmission, diagnose.About("", "kubelet-untested", "connections were not tested from a pod of the API: "+reason))
+		return l.hosts.StartPod(ctx, st.Name, "")
+	}
+	if l.cluster.Network.CNI == inventory.CustomCNI {
+		adviseOnNetwork(pod.Finding)
+	}
+	if pod.Finding == nil {
+		if err := hosts.EnterPod(ctx, st.Name, pod); err != nil {
+			pod = diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod has started, and cannot be entered: %v", err))}
+		}
+	}
+	probes[ProbeAdmission] = nil
+	probes[ProbePod] = pod.Finding
+	return pod, nil
+}

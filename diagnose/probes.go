@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/host"
+)
+
+// Probes are the results of tests by their names. A test that has passed has a nil finding, and one that has not run has no entry.
+type Probes map[string]*Finding
+
+// Passed reports whether a probe has run and passed.
+func (p Probes) Passed(name string) bool {
+	f, ran := p[name]
+	return ran && f == nil
+}
+
+// Regressions returns the names of the probes that passed before and fail now, sorted.
+func (p Probes) Regressions(before Probes) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p)), func(name string) bool { return p[name] == nil || !before.Passed(name) })
+}
+
+// Examination is what a host finds out about itself.
+type Examination struct {
+	// Probes has one entry for each installed unit, by its name, and further ones for the host as a whole.
+	Probes Probes
+	// Edited is set if something that muster has installed may have changed since.
+	Edited bool `json:",omitempty"`
+}
+
+// About returns a finding for a fault of this package. The subject may be empty.
+func About(subject, fault, says string, evidence ...string) *Finding {
+	f := slices.Concat(faults, probeFaults).Found(fault, says, evidence...)
+	f.Subject = subject
+	f.Remedy = strings.ReplaceAll(f.Remedy, "SUBJECT", subject)
+	return f
+}
+
+// Failing is the finding that an active unit does not do its job. Its evidence is the errors that the unit has just logged.
+func Failing(ctx context.Context, on *host.Host, unit string, err error) *Finding {
+	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
+	out, _ := on.Exec.Run(ctx, nil, "journalctl", "-u", unit, "--since=-2min", "-n", "200", "-o", "cat", "--no-pager") // the finding stands without it
+	lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !bad.MatchString(line) })
+	log := last(strings.Join(lines, "\n"), strings.TrimSuffix(unit, ".service"))
+	return About(unit, "service-fails", fmt.Sprintf("%s is active, but %v", unit, err), log...)
+}
+
+// probeFaults are those that no wait of a step finds.
+var probeFaults = FaultTable{
+	{"quorum-lost", "etcd", "kubectl does not answer after most control planes have lost their disks",
+		"`muster etcd recover HOST` continues the cluster with the data of this host; then run `muster replace` for each of the others. A restore would lose all writes since its backup"},
+	{"node-unlisted", "host", "`kubectl get nodes` shows a NotReady node that the inventory does not have",
+		"add the host to the inventory again and repair it; if its machine is gone, run `muster remove --dead SUBJECT`"},
+	{"host-check", "host", "the next boot or `muster apply` fails, or pods of one host do",
+		"`muster check HOST` shows the check and its remedy"},
+	{"last-run", "host", "a host has not worked since `muster apply` failed",
+		"`muster undo` restores the state before that run; then correct the inventory"},
+	{"drift", "host", "a file, unit or object that muster manages was changed or deleted",
+		"`muster apply` restores it, and `muster plan` shows the differences before that"},
+	{"conntrack-full", "host", "new connections time out under load, and the kernel logs \"table full, dropping packet\"",
+		"raise net.netfilter.nf_conntrack_max with the inventory's key `sysctl`, or find the program that opens the connections"},
+	{"unit-frozen", "unit", "systemd shows a service as active, and it does nothing",
+		"`systemctl kill --signal=CONT SUBJECT` on HOST lets it continue"},
+	{"service-fails", "unit", "systemd shows a service as active, and its clients get errors or no answer",
+		"`systemctl reload-or-restart SUBJECT` on HOST starts it again; if that does not help, see `journalctl -u SUBJECT`"},
+	{"disk-read-only", "unit", "pods stay in ContainerCreating, or a service ends with \"read-only file system\"",
+		"look for disk errors in `dmesg`, and make the directory writable again; `findmnt -T SUBJECT` shows its mount"},
+	{"kubelet-untested", "kubelet", "`muster status` tests the runtime and the network of a node without its kubelet",
+		"nothing is needed; for the whole test, leave room for one pod with the label muster/test in kube-system"},
+	{"pod-logs", "kubelet", "`kubectl logs` fails or prints nothing for the pods of one node",
+		"check that /var/log/pods on that host is writable, and see `journalctl -u kubelet`"},
+	{"addon-down", "pod", "CoreDNS or an add-on has no pod that is ready",
+		"`muster diagnose stuck` shows why its pods do not run"},
+	{"service-stale", "pod", "existing Services work, and new Services or new pods of a Service get no connections",
+		"if it is one host, see `journalctl -u muster-proxier` there; if it is all, see `journalctl -u kube-controller-manager` on the control planes"},
+	{"dns-stale", "DNS", "names of existing Services resolve, and those of new Services do not",
+		"CoreDNS does not follow the API: `kubectl -n kube-system logs -l k8s-app=kube-dns` shows why"},
+	{"dns-host", "DNS", "pods with `hostNetwork` on one node resolve no names of the cluster",
+		"remove the address of the DNS Service from other interfaces of the host; give NodeLocal DNSCache only its link-local address"},
+	{"dns-upstream", "DNS", "outside names do not resolve in pods after the hosts got other name servers",
+		"`muster apply` replaces the pods of CoreDNS, one at a time"},
+}

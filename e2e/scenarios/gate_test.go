@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build vm
+
+package scenarios
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+)
+
+const denyAll = `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: deny, namespace: kube-system}
+spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
+`
+
+func (c *campaign) restricted(t *testing.T) {
+	c.kubectl(t, "cordon", "w-1")
+	defer c.kubectl(t, "uncordon", "w-1")
+	c.kubectl(t, "taint", "node", "w-2", "only=some:NoSchedule")
+	defer c.kubectl(t, "taint", "node", "w-2", "only-")
+	c.kubectl(t, "create", "-f", c.fileWith(t, denyAll))
+	defer c.kubectl(t, "-n", "kube-system", "delete", "networkpolicy", "deny")
+	c.exits(t, 0, "NetworkPolicy", "status")
+	c.kubectl(t, "-n", "kube-system", "create", "quota", "none", "--hard=pods=0,services=0")
+	defer c.kubectl(t, "-n", "kube-system", "delete", "quota", "none")
+	c.exits(t, 0, "quota", "status")
+}
+
+func (c *campaign) newNameServers(t *testing.T) {
+	for _, node := range c.nodes {
+		c.on(t, node, "echo nameserver 10.77.0.2 >>/etc/resolv.conf")
+	}
+	c.exits(t, 0, "former name servers", "status")
+	c.muster(t, "apply")
+	if found := c.becomesGreen(t, time.Minute); len(found.causes) > 0 {
+		t.Error(found.text)
+	}
+}
+
+// undoneWithoutOperator kills muster when it has broken a host.
+func (c *campaign) undoneWithoutOperator(t *testing.T) {
+	restore := c.keepInventory(t)
+	dropIn := c.fileWith(t, "version = 3\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n")
+	c.edit(t, "- name: w-1\n", fmt.Sprintf("- name: w-1\n    containerd: {dropIns: [%q]}\n", dropIn))
+	r := c.runUntil(t, "does not pass its health probes", func(p *os.Process) { _ = p.Kill() }, "muster", "apply")
+	restore()
+	if r.code != -1 {
+		t.Fatalf("muster has ended by itself: %s", r)
+	}
+	eventually(t, 30*time.Second, "the automatic undo", func() error {
+		_, err := c.hosts.Run(t.Context(), "w-1", "sleep 3; journalctl -u 'muster-trial-*' | grep restored")
+		return err
+	})
+	must(t, c.judge(t))
+	c.exits(t, 0, "automatic undo", "history")
+	c.muster(t, "apply", "--yes")
+}
+
+// harmfulCorefile breaks names that no step waits for.
+func (c *campaign) harmfulCorefile(t *testing.T) {
+	c.kubectl(t, "-n", "kube-system", "create", "configmap", "harmful", "--from-literal=a.override=template IN ANY kube-system.svc.cluster.local {\nrcode NXDOMAIN\n}")
+	restore := c.keepInventory(t)
+	c.edit(t, "\nhosts:\n", "\ndns: {configMap: harmful}\nhosts:\n")
+	c.exits(t, 5, "taken back, and works again", "apply")
+	restore()
+	c.muster(t, "apply", "--yes")
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build vm
+
+package scenarios
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// harmfulChange is a valid part of an inventory that breaks the program to which it is passed on.
+type harmfulChange struct {
+	yaml   string
+	dropIn string // of containerd
+}
+
+func harmfulChanges() []harmfulChange {
+	var all []harmfulChange
+	add := func(format string, values ...string) {
+		for _, v := range values {
+			all = append(all, harmfulChange{yaml: fmt.Sprintf(format, v)})
+		}
+	}
+	add("arguments: {kube-apiserver: {%s}}", "audit-webhook-config-file: /missing", "egress-selector-config-file: /missing", "tracing-config-file: /missing",
+		"runtime-config: apps/v1=false", "runtime-config: discovery.k8s.io/v1=false", "request-timeout: 1ms", "kubelet-timeout: 1ns", "api-audiences: other")
+	add("arguments: {kube-controller-manager: {%s}}", `controllers: "*,-replicaset"`, `controllers: "*,-endpointslice"`, `controllers: "*,-deployment"`,
+		"concurrent-replicaset-syncs: 0", "master: https://127.0.0.1:1", "kube-api-content-type: text/plain")
+	add("arguments: {kube-scheduler: {%s}}", "master: https://127.0.0.1:1")
+	add("arguments: {kubelet: {%s}}", "image-credential-provider-config: /missing")
+	add("kubelet: {%s}", "maxPods: 1", "podPidsLimit: 1", "enableDebuggingHandlers: false", "runtimeRequestTimeout: 1ms", "contentType: text/plain",
+		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'")
+	add("scheduler: {%s}", "profiles: [{schedulerName: other}]", "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
+	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10")
+	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`, `path: /etc/ssh/sshrc, content: "kill $PPID"`,
+		`path: /etc/cni/net.d/00-a.conflist, content: '{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}'`)
+	const images, runtime = `[plugins."io.containerd.cri.v1.images"`, `[plugins."io.containerd.cri.v1.runtime"`
+	for _, text := range []string{
+		images + ".registry.mirrors.\"docker.io\"]\nendpoint = [\"https://cache.invalid\"]",
+		images + ".pinned_images]\nsandbox = \"missing.invalid/pause:1\"",
+		runtime + ".cni]\nconf_dir = \"/run/missing\"",
+		runtime + ".cni]\nbin_dirs = [\"/missing\"]",
+		runtime + "]\ndrain_exec_sync_io_timeout = \"never\"",
+		`disabled_plugins = ["io.containerd.grpc.v1.cri"]`,
+	} {
+		all = append(all, harmfulChange{dropIn: text})
+	}
+	return all
+}
+
+// harm applies a change. It may reach one worker, and the judge has to pass afterwards with no repair by hand.
+func (c *campaign) harm(t *testing.T, change harmfulChange) {
+	if change.dropIn != "" {
+		change.yaml = fmt.Sprintf("containerd: {dropIns: [%q]}", c.fileWith(t, "version = 3\n"+change.dropIn+"\n"))
+	}
+	workers := []string{"w-1", "w-2"}
+	for _, w := range workers {
+		c.on(t, w, "touch /run/before-change")
+	}
+	former := c.file(t)
+	c.edit(t, "\nhosts:\n", "\n"+change.yaml+"\nhosts:\n")
+	if r := c.run(t, "muster", "", "inventory", "check"); r.code != 0 {
+		t.Errorf("the change is not valid: %s", r)
+	}
+	r := c.run(t, "muster", "", "apply", "--yes")
+	t.Log(r)
+	must(t, os.WriteFile(c.inventory, []byte(former), 0o600))
+	defer c.muster(t, "apply", "--yes")
+
+	reached := slices.DeleteFunc(workers, func(w string) bool {
+		return c.on(t, w, "find /etc /root/.ssh /var/lib/kubelet/config.yaml -newer /run/before-change") == ""
+	})
+	if r.code != 0 && len(reached) > 1 {
+		t.Errorf("the change has reached %q", reached)
+	}
+	if err := c.judge(t); err != nil {
+		t.Fatalf("the cluster is left broken: %v", err)
+	}
+	switch {
+	case r.code == 0:
+		c.count(t, "harmless")
+	case strings.Contains(r.stderr, "taking the change back"):
+		c.count(t, "taken back")
+	default:
+		c.count(t, "refused")
+	}
+}
