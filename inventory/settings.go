@@ -36,6 +36,8 @@ type Settings struct {
 	// Manifests are files of API objects. They are applied in their order, and then Charts.
 	Manifests []Attachment
 	Charts    []Chart
+	// Resources are those of the workloads of CoreDNS and add-ons, by their names.
+	Resources map[string]Resources
 }
 
 // normalSettings are Settings in the normal form of the file.
@@ -51,6 +53,7 @@ type normalSettings struct {
 	Setup         Setup                        `yaml:",inline"`
 	Manifests     []Attachment                 `yaml:"manifests,omitempty"`
 	Charts        []Chart                      `yaml:"charts,omitempty"`
+	Resources     map[string]Resources         `yaml:"resources,omitempty"`
 }
 
 // withSettings adds the keys of Settings to the others at the top of the file.
@@ -64,6 +67,7 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
 		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
 		"dns":           func(v value) { s.DNS = r.dns(v) },
+		"resources":     func(v value) { s.Resources = r.resources(v) },
 		"manifests":     func(v value) { s.Manifests = r.attachments(v, manifest) },
 		"charts":        func(v value) { s.Charts = r.charts(v) },
 	})

@@ -105,6 +105,7 @@ func clusterKeys() []Key {
 		{"manifests", list(one(Text)), "", "files of API objects, which are applied in this order once the cluster works"},
 		{"charts", list(section("charts")), "", "releases of Helm, which follow the manifests"},
 		{"dns", section("dns"), "", "what the cluster's DNS answers besides its own names"},
+		{"resources", mapping(section("resources")), "", "resources of CoreDNS and add-ons, by the name of the Deployment or DaemonSet"},
 		{"exposeMetrics", one(Boolean), "false", "scheduler, controller manager, etcd and the service proxy serve their metrics to other hosts"},
 		{"proxy", section("proxy"), "", "web proxy through which containerd pulls images"},
 		{"registries", section("registries"), "", "where images come from"},

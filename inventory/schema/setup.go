@@ -43,6 +43,11 @@ func setupSections() map[string][]Key {
 			{"timeout", one(Duration), "10m", "how long its pods and hooks may take"},
 			{"manifests", list(one(Text)), "", "files of API objects, which are applied when the release is ready"},
 		},
+		"resources": {
+			{"replicas", one(Number), "", "number of pods of coredns, metrics-server or cert-manager-webhook"},
+			{"cpu", one(Text), "", "CPU request of each container, such as 200m"},
+			{"memory", one(Text), "", "memory limit of each container, such as 300Mi"},
+		},
 		"dns": {
 			{"upstream", list(one(Text)), "", "name servers for all other names; default: those of the hosts"},
 			{"zones", mapping(list(one(Text))), "", "name servers, by domain"},

@@ -4,6 +4,7 @@ kubernetes: 1.36.3
 api: {serviceAccountIssuers: ["https://tokens.example.org"]}
 certificates: {ca: {certificate: ca.crt, key: ca.key}}
 exposeMetrics: true
+resources: {coredns: {replicas: 3, cpu: 200m, memory: 300Mi}}
 dns:
   upstream: [192.0.2.53, "[2001:db8::53]:5353"]
   zones: {corp.example: [10.0.0.2]}

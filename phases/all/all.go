@@ -61,6 +61,9 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		}
 		p.Tasks = append(p.Tasks, tasks...)
 	}
+	if err := setResources(c.Settings.Resources, p); err != nil {
+		return plan.Plan{}, err
+	}
 	p = settingsFirst(c, withLanes(c, p))
 	return p, cmp.Or(checkFiles(c, p), checkManifests(p), p.Check())
 }

@@ -95,6 +95,7 @@ func remark(text string) string {
 
 // placeOf returns where a change of one of muster's files or objects is supported.
 func placeOf(name string) string {
+	const resources = "edit the inventory or its files; its key `resources` has the replicas, CPU and memory of CoreDNS and add-ons"
 	for _, p := range []struct{ prefix, place string }{
 		{templates.ContainerdRegistryHosts, "use the inventory's key `registries`"},
 		{templates.OwnRegistryHosts, "use the inventory's key `registries`"},
@@ -107,6 +108,8 @@ func placeOf(name string) string {
 		{templates.SysctlPath, "use the inventory's key `sysctl`"},
 		{templates.ModulesLoadPath, "use the inventory's key `modules`"},
 		{kube.SystemConfigMaps + "/coredns", "use the inventory's key `dns`, which can also name a ConfigMap for others to edit"},
+		{"/apis/apps/v1/namespaces/kube-system/", resources},
+		{"/apis/apps/v1/namespaces/cert-manager/", resources},
 	} {
 		if strings.HasPrefix(name, p.prefix) {
 			return p.place
