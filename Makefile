@@ -10,6 +10,7 @@ BIN := bin
 CACHE ?= $(if $(XDG_CACHE_HOME),$(XDG_CACHE_HOME),$(HOME)/.cache)/muster
 LAB ?= demo
 KERNEL ?= small
+$(if $(filter small full,$(KERNEL)),,$(error KERNEL is "$(KERNEL)": write small or full))
 LABDIR = $(if $(XDG_STATE_HOME),$(XDG_STATE_HOME),$(HOME)/.local/state)/muster/lab/$(LAB)
 GOTEST = $(GO) run gotest.tools/gotestsum@v1.13.0 --format pkgname --format-hide-empty-pkg --
 # For commands that only compile: the compiler spends much of its time collecting garbage.
@@ -247,7 +248,7 @@ outdated: ## newer releases and known vulnerabilities of what is pinned; go doc 
 	@$(GO) run ./cmd/internal/outdated
 
 .PHONY: lint
-lint: commit-$(RELEASED) $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than the first release
+lint: commit-$(RELEASED) $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than commit 9fac7d36
 	$(GOLANGCI) run --new-from-rev $(RELEASED) --build-tags $(TAGS) ./...
 
 $(GOLANGCI):
@@ -263,6 +264,7 @@ $(BIN)/muster: has-go
 NEEDS = lab bundle
 .PHONY: tools
 tools: has-go
+	@echo 'Checking this computer.'
 	@$(COMPILE) build -o $(BIN)/prerequisites ./cmd/internal/prerequisites
 	@$(BIN)/prerequisites $(NEEDS)
 

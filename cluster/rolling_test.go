@@ -166,3 +166,20 @@ func TestRolloutOf(t *testing.T) {
 		}
 	}
 }
+
+func TestRollingDrainsWorkersWithTheSameTaint(t *testing.T) {
+	for other, kept := range map[string]int{"dedicated": 0, "gpu": 1} {
+		s := newSim(t, stacked(1, 2)...)
+		s.Nodes["cp-1"] = tainted(s.Nodes["cp-1"])
+		for name, key := range map[string]string{"w-1": other, "w-2": "dedicated"} {
+			n := s.Nodes[name]
+			n.Spec.Taints = []struct{ Key, Effect string }{{key, "NoSchedule"}}
+			s.Nodes[name] = n
+		}
+		g := cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"w-2"}}
+		p, err := s.Plan(s.State, g)
+		if got := g.KeptPods(s.Cluster, p); err != nil || len(got) != kept {
+			t.Errorf("beside the taint %s, %q keep their pods: %v", other, got, err)
+		}
+	}
+}

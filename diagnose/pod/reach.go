@@ -59,7 +59,7 @@ func (p *Pod) peer(ctx context.Context, peer diagnose.Peer) *diagnose.Finding {
 	for _, a := range peer.Addresses {
 		at := netip.AddrPortFrom(a, connectivity.EchoPort)
 		if err := netprobe.Echo(ctx, p.ns.Dial, at, 1); err != nil {
-			return diagnose.Apart(peer.Host, a, err, p.route(ctx, a))
+			return p.apart(ctx, peer.Host, a, err)
 		}
 		if err := netprobe.Echo(ctx, p.ns.Dial, at, 64<<10); err != nil {
 			return diagnose.Narrow(peer.Host, a, err)
@@ -68,14 +68,18 @@ func (p *Pod) peer(ctx context.Context, peer diagnose.Peer) *diagnose.Finding {
 	return nil
 }
 
-// route returns the host's route to an address.
-func (p *Pod) route(ctx context.Context, to netip.Addr) string {
-	out, err := p.host.Exec.Run(ctx, nil, "ip", "route", "get", to.String())
-	if err != nil {
-		return fmt.Sprintf("this host has no route to it: %v", err)
+// apart returns the finding for a pod that cannot be reached, with the host's route to it.
+func (p *Pod) apart(ctx context.Context, peer string, at netip.Addr, failure error) *diagnose.Finding {
+	out, err := p.host.Exec.Run(ctx, nil, "ip", "route", "get", at.String())
+	if err == nil {
+		line, _, _ := strings.Cut(string(out), "\n")
+		return diagnose.Apart(peer, at, failure, "this host's route to it: "+strings.TrimSpace(line))
 	}
-	line, _, _ := strings.Cut(string(out), "\n")
-	return "this host's route to it: " + strings.TrimSpace(line)
+	f := diagnose.Apart(peer, at, failure, fmt.Sprintf("this host has no route to it: %v", err))
+	if strings.Contains(err.Error(), "RTNETLINK answers") {
+		return diagnose.About(peer, "route-unusable", f.Says, f.Evidence...)
+	}
+	return f
 }
 
 // api connects to the API server at its Service's addresses.

@@ -35,7 +35,7 @@ func TestCampaign(t *testing.T) {
 	c.muster(t, "init")
 	c.muster(t, "sample")
 	c.image = c.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
-	c.kubectl(t, "delete", "deployment,service", "hello")
+	c.kubectl(t, "delete", "service", "hello")
 	must(t, c.judge(t))
 	if found := c.report(t); len(found.causes) > 0 {
 		t.Fatalf("an undisturbed cluster has findings:\n%s", found.text)
@@ -44,6 +44,8 @@ func TestCampaign(t *testing.T) {
 
 	t.Run("restrictions are no fault", c.restricted)
 	t.Run("new name servers", c.newNameServers)
+	t.Run("CoreDNS keeps its memory", c.moreMemory)
+	t.Run("a setting that acts late", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "kubelet: {maxPods: 1}"}) })
 	t.Run("muster is killed", c.undoneWithoutOperator)
 	t.Run("CoreDNS is taken back", c.harmfulCorefile)
 

@@ -154,6 +154,10 @@ func knownDamages() []damage {
 			name: "DNS address taken", release: "ip link delete nodelocaldns",
 			inject: "ip link add nodelocaldns up type dummy && ip address add 10.96.0.10/32 dev nodelocaldns",
 		}, "nodelocaldns has this address"),
+		on("w-2", damage{
+			name: "routes hidden", release: "ip route flush type blackhole",
+			inject: "ip route add blackhole $(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/24$/, 25, $1); print $1 }')",
+		}, "has no route"),
 		on("cp-1", blocked("tcp", 7445), "renew its certificates"),
 	}
 }

@@ -69,3 +69,13 @@ func (c *campaign) harmfulCorefile(t *testing.T) {
 	restore()
 	c.muster(t, "apply", "--yes")
 }
+
+func (c *campaign) moreMemory(t *testing.T) {
+	c.kubectl(t, "-n", "kube-system", "set", "resources", "deployment/coredns", "--limits=memory=300Mi")
+	c.exits(t, 0, "`resources`", "plan")
+	c.edit(t, "\nhosts:\n", "\nresources: {coredns: {memory: 300Mi}}\nhosts:\n")
+	c.muster(t, "apply")
+	if got := c.kubectl(t, "-n", "kube-system", "get", "deployment/coredns", "-o", "jsonpath={..limits.memory}"); got != "300Mi" {
+		t.Errorf("the limit is %s", got)
+	}
+}

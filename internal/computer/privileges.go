@@ -14,7 +14,7 @@ import (
 // CheckPrivileges returns an error unless this process may create namespaces and network devices.
 func CheckPrivileges() error {
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("a lab needs root, to make network namespaces and devices: %w: run it with sudo", syscall.EPERM)
+		return fmt.Errorf("a lab needs root, to make network namespaces and devices: %w: run it with sudo, and keep Go in the path: sudo env PATH=\"$PATH\" COMMAND", syscall.EPERM)
 	}
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -218,7 +218,6 @@ var tried = []struct {
 	{"ingress-ports", worker, func(f *facts.Facts) { f.Listening, f.Cluster = []int{22, 80, 443}, "demo" }, "in use: 80, 443"},
 	{"ingress-ports", cp, func(f *facts.Facts) { f.Listening = []int{80} }, ""},
 	{"container", worker, func(f *facts.Facts) { f.Container = "lxc" }, "the host is a container of lxc"},
-	{"address-as-name", host("203.0.113.5", inventory.Worker), func(*facts.Facts) {}, "the host is named 203.0.113.5"},
 	{"cpu-mhz", worker, func(f *facts.Facts) { f.CPUMHz = false }, "/proc/cpuinfo has no cpu MHz"},
 	{"cpu-mhz", etcd, func(f *facts.Facts) { f.CPUMHz = false }, ""},
 	{"resolv-conf", worker, func(f *facts.Facts) { f.Resolver = "" }, "none"},
@@ -239,6 +238,12 @@ func TestChecks(t *testing.T) {
 		if found := judge(host("h", tt.role), f); !slices.Equal(found, want) {
 			t.Errorf("%s on %s: found %q, want %q", tt.name, tt.role, found, want)
 		}
+	}
+}
+
+func TestAddressAsName(t *testing.T) {
+	if got := judge(host("203.0.113.5", inventory.Worker), fit()); len(got) != 1 || !strings.Contains(got[0], "is named 203.0.113.5") {
+		t.Errorf("got %q", got)
 	}
 }
 
@@ -340,7 +345,7 @@ func TestAdvertisedRoutes(t *testing.T) {
 
 // A new check comes with a host that fails it.
 func TestEachCheckIsTried(t *testing.T) {
-	failed := map[string]bool{"clock": true, "router-advertisements": true, "same-machine": true, "same-name": true, "kube-proxy": true, "pod-network": true, "ebpf": true, "network-manifests": true, "underlay": true, "node-ports": true, "size": true, "etcd-spread": true} // have tests of their own: they take other hosts
+	failed := map[string]bool{"address-as-name": true, "clock": true, "router-advertisements": true, "same-machine": true, "same-name": true, "kube-proxy": true, "pod-network": true, "ebpf": true, "network-manifests": true, "underlay": true, "node-ports": true, "size": true, "etcd-spread": true} // have tests of their own: they take other hosts
 	for _, tt := range tried {
 		failed[tt.name] = failed[tt.name] || tt.want != ""
 	}

@@ -57,8 +57,9 @@ func (g *Gate) verify(ctx context.Context, host string, complete bool) error {
 	case pods && g.podsFailed != nil && g.before[host].Passed(health.ProbeAddons):
 		v = &verdict{pods: true, findings: []*diagnose.Finding{{Says: "the step \"" + g.podsFailed.Step + "\" has failed"}}}
 	case complete && (pods || g.newNetwork && g.Inventory.Network.Proxy != inventory.NoProxy && len(g.before) == len(g.Inventory.Hosts)):
+		g.Report("testing " + host + " after the change")
 		if v, err = g.judge(ctx, host, g.Timeout, false); v != nil {
-			v.witness, v.pods = "", !g.newNetwork
+			v.witness, v.alsoFails, v.pods = "", "", !g.newNetwork
 		}
 	}
 	if v != nil {
@@ -102,11 +103,11 @@ func (g *Gate) Finish(ctx context.Context, failure error) error {
 	var states map[string]string
 	switch {
 	case v.witness != "":
-		e.Remedy = v.witness + " fails in the same way and was not being changed, so nothing was taken back: repair what `muster status` reports, and run the same command again"
+		e.Remedy = v.witness + " fails in the same way without the change, so nothing was taken back: repair what `muster status` reports, and run the same command again"
 		g.confirmAll(ctx)
 	case g.Keep != "":
 		e.Remedy = g.Keep
-	case g.hosts[host].slots == 0 && !v.pods:
+	case g.newNetwork && g.hosts[host].slots == 0:
 		e.Remedy = "the pod network can only be changed on all hosts together: `muster undo` restores the former one"
 	default:
 		states = g.takeBack(ctx)
@@ -183,13 +184,13 @@ func (g *Gate) stateLines(known map[string]string) []string {
 func (p *progress) state() string {
 	switch {
 	case p.verdict != nil:
-		return "has the change, and fails its probes"
+		return "changed, and failed the probes"
 	case p.slots > 0:
-		return "has a part of the change"
+		return "partly changed"
 	case p.passed:
-		return "has the change, and passed its probes"
+		return "changed, and passed the probes"
 	case len(p.changes) > 0:
-		return "has new files or objects; no service was restarted"
+		return "files or objects changed, no service restarted"
 	}
 	return "not changed"
 }

@@ -3,7 +3,7 @@
 // Package gate stops a run at the first host that a change breaks, and takes the change back there.
 //
 // Before the first host is disturbed, all are probed (package health). A host returns its slot when it passes what it
-// passed then. A witness, which is a host that is not being changed, is probed with it: a probe that fails on both
+// passed then. A witness, which is a host without the change, is probed with it: a probe that fails on both
 // has another cause, so the run stops and nothing is taken back.
 package gate
 
@@ -26,6 +26,7 @@ import (
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
@@ -191,6 +192,9 @@ func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
 		timeout = 0
 	}
 	v, err := g.judge(ctx, host, timeout, isSetup(t.Lane))
+	if v == nil && err == nil && failure == nil && g.triesKubelet(host) {
+		v, err = g.judge(ctx, host, timeout, false)
+	}
 	if err != nil {
 		return err
 	}
@@ -207,17 +211,33 @@ func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
 	p.passed = true
 	confirms := p.slots == 0 && g.Keep == ""
 	g.mu.Unlock()
-	g.Report(host + " passes its health probes")
+	g.Report(host + " passes the probes that it passed before")
 	if confirms {
 		return g.Hosts.SetTrial(ctx, host, nil)
 	}
 	return nil
 }
 
+// triesKubelet reports whether a host is the first of its kind whose kubelet has changed. It has to pass twice, as
+// some settings take effect only after the kubelet has published them in its Node.
+func (g *Gate) triesKubelet(host string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for name, p := range g.hosts {
+		if p.passed && p.slots == 0 && p.changed(kubelet.Phase{}.Name()) && g.kinds[name] == g.kinds[host] {
+			return false
+		}
+	}
+	return g.hosts[host].changed(kubelet.Phase{}.Name())
+}
+
 func (g *Gate) reject(host string, v *verdict) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.hosts[host].verdict = v
+	if v.alsoFails != "" {
+		g.hosts[v.alsoFails].verdict = v
+	}
 	if g.Keep == "" && v.witness == "" {
 		g.stop(errStopped)
 	}

@@ -118,7 +118,7 @@ func TestGate(t *testing.T) {
 	}{
 		"a good change uses all slots":     {&world{fails: func(*world, string) bool { return false }}, 20, 5, "", "<nil>"},
 		"a bad change reaches one host":    {&world{fails: (*world).has}, 1, 1, "w-00", "no API [changed: file /a w-00: taken back, and works again w-01,"},
-		"or one of its kind":               {&world{fails: func(w *world, h string) bool { return w.has(h) && h >= "w-10" }}, 11, 5, "w-10", "5 more: has the change, and passed"},
+		"or one of its kind":               {&world{fails: func(w *world, h string) bool { return w.has(h) && h >= "w-10" }}, 11, 5, "w-10", "5 more: changed, and passed"},
 		"a host that was ill passes":       {&world{fails: func(_ *world, h string) bool { return h == "w-00" }}, 20, 5, "", "<nil>"},
 		"another cause takes nothing back": {&world{fails: func(w *world, _ string) bool { return len(w.changed) > 0 }}, 1, 1, "", "w-19 fails in the same way"},
 		"the failed state is kept":         {&world{fails: (*world).has, keep: "it is kept"}, 1, 0, "", "it is kept"},
@@ -141,6 +141,15 @@ func TestAnIllHostProvesNothing(t *testing.T) {
 		w.run(t.Context())
 		if slices.Sort(w.undone); len(w.changed) != 3 || !slices.Equal(w.undone, []string{"w-01", "w-10"}) {
 			t.Errorf("changed %q, undone %q", w.changed, w.undone)
+		}
+	})
+}
+
+func TestAChangedHostIsNoWitness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: func(w *world, h string) bool { return len(w.changed) == 20 && w.has(h) }}
+		if says := w.run(t.Context()); len(w.undone) < 2 || !strings.Contains(says, "`muster undo` restores") {
+			t.Errorf("undone %q: %s", w.undone, says)
 		}
 	})
 }

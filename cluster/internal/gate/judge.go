@@ -23,6 +23,8 @@ type verdict struct {
 	findings []*diagnose.Finding // the cause first
 	// witness is a host without the change that fails the same probes, or empty if the change is to blame.
 	witness string
+	// alsoFails is a host that has passed with the change, and fails the same probes now. It may be empty.
+	alsoFails string
 	// pods is set if the change is one of CoreDNS or an add-on.
 	pods bool
 }
@@ -146,7 +148,12 @@ func (g *Gate) compare(host string, r *round) *verdict {
 	other := r.results[r.witness]
 	own := slices.ContainsFunc(failed, func(probe string) bool { return other[probe] == nil || probe == health.ProbePeers })
 	serves := g.has(host, inventory.ControlPlane) || g.has(host, inventory.Etcd)
-	if breaksOthers := serves && (changedAPI || !other.Passed(health.ProbePod)); !own && !breaksOthers {
+	breaksOthers := serves && (changedAPI || !other.Passed(health.ProbePod))
+	switch {
+	case own || breaksOthers:
+	case g.hosts[r.witness].passed:
+		v.alsoFails = r.witness
+	default:
 		v.witness = r.witness
 	}
 	return v

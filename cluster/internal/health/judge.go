@@ -28,7 +28,7 @@ var (
 		templates.ApproverService, templates.SignerService, templates.BackupTimer, templates.RenewTimer, templates.VIPService,
 	}
 	// traffic are the faults of connections from pods, whose other end may be on any host.
-	traffic = []string{"pods-apart", "pods-mtu", "pod-api", "service-stale", "dns-stale", "dns-host", "wait", "pod-dns"}
+	traffic = []string{"route-unusable", "pods-apart", "pods-mtu", "pod-api", "service-stale", "dns-stale", "dns-host", "wait", "pod-dns"}
 
 	// order has causes before their symptoms, and among causes the remedy that loses least first. At "" are all
 	// other faults, in the order of their table.

@@ -133,7 +133,7 @@ func (l *look) recordReached(i int, aims diagnose.Aims, reached diagnose.Reached
 	l.record(i, ProbeAPI, first("pod-api"))
 	l.record(i, probeDNS, first("pod-dns", "dns-host"))
 	if len(aims.Pods) > 0 {
-		l.record(i, ProbePeers, first("pods-apart", "pods-mtu"))
+		l.record(i, ProbePeers, first("route-unusable", "pods-apart", "pods-mtu"))
 	}
 	if aims.NewName != "" && reached.DNS {
 		l.record(i, probeService, first("service-stale", "dns-stale"))

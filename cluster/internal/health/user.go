@@ -213,7 +213,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	}
 	if pod.Finding != nil && pod.Finding.Fault == "pods-untested" {
 		reason := strings.TrimPrefix(pod.Finding.Says, "no pod was tried: ")
-		l.record(i, ProbeAdmission, diagnose.About("", "kubelet-untested", "connections were not tested from a pod of the API: "+reason))
+		l.record(i, ProbeAdmission, diagnose.About("", "kubelet-untested", "no regular test pod can be used here: "+reason))
 		return l.hosts.StartPod(ctx, st.Name, "")
 	}
 	if l.cluster.Network.CNI == inventory.CustomCNI {
