@@ -307,3 +307,13 @@ func TestStatusOfAnotherNetwork(t *testing.T) {
 		t.Errorf("interrupted: got %v", err)
 	}
 }
+
+func TestAnUnlistedNodeThatIsNotReady(t *testing.T) {
+	h := healthy()
+	h.nodes += "," + strings.Replace(ready("old"), `"True"`, `"Unknown"`, 1)
+	st := look(t, h)
+	text, err := json.Marshal(st)
+	if err != nil || st.Healthy || !strings.Contains(string(text), `"unlisted":["old"]`) || !strings.Contains(string(text), "node old is NotReady") {
+		t.Errorf("%s: %v", text, err)
+	}
+}

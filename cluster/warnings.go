@@ -60,6 +60,9 @@ func readWarnings(ctx context.Context, api objects.Getter) (nodeEvents, error) {
 	}
 	pods, err := objects.Warnings(ctx, api, "kube-system", "Pod")
 	for name, texts := range pods {
+		if strings.HasPrefix(path.Base(name), "muster-test-") {
+			continue
+		}
 		// Each pod of a new cluster has these for a while.
 		all[podPrefix+path.Base(name)] = slices.DeleteFunc(texts, func(text string) bool {
 			return strings.HasPrefix(text, "FailedScheduling:") || strings.HasPrefix(text, "Unhealthy:")

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -78,7 +77,16 @@ func (r *run) enter(ctx context.Context, s *state) bool {
 	}
 	if gate := r.runner.Gate; gate != nil {
 		r.canaries.first[r.canaries.kindOf(h)] = h
-		h.prepare = sync.OnceValue(func() error { return gate.Enter(ctx, s.task) })
+		var err error
+		entered := make(chan struct{})
+		r.entering.Go(func() {
+			defer close(entered)
+			err = gate.Enter(ctx, s.task)
+		})
+		h.prepare = func() error {
+			<-entered
+			return err
+		}
 	}
 	return true
 }

@@ -21,7 +21,7 @@ type holder struct {
 	open    int            // number of its tasks in the lane that have not succeeded
 	entered bool           // it took its slot during the run: it was not down before
 	waits   bool           // it needs a slot, or needed one
-	prepare func() error   // calls Gate.Enter once; nil without a gate or a slot
+	prepare func() error   // waits for Gate.Enter; nil without a gate or a slot
 	// Times since the run's start.
 	asked, begin, end time.Duration
 }

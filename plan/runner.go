@@ -140,6 +140,7 @@ func (r *Runner) Run(ctx context.Context, p Plan) (Report, error) {
 	}
 	run := newRun(r, p)
 	run.dispatch(ctx)
+	run.entering.Wait()
 	report, err := run.report(p)
 	if cause := context.Cause(ctx); cause != nil && report.cut() && !errors.Is(err, cause) {
 		err = errors.Join(err, cause) // once for all tasks that were not started
@@ -171,8 +172,9 @@ type run struct {
 	holders    holders
 	refused    []*LaneError
 	canaries   canaries
-	failedGate *holder    // the first host that the gate has rejected
-	mu         sync.Mutex // one event at a time
+	entering   sync.WaitGroup // calls of Gate.Enter
+	failedGate *holder        // the first host that the gate has rejected
+	mu         sync.Mutex     // one event at a time
 }
 
 // apply executes or checks a task. It calls begin before the first event, and idle when a step waits. If the

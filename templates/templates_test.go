@@ -142,7 +142,7 @@ func outputs() map[string]renderer {
 		"flanneld-underlay.service":       templates.FlanneldUnit{Node: "w-1", Addresses: []netip.Addr{addr("10.0.0.21")}, Underlay: true},
 		"proxier-underlay.yaml":           templates.ProxierConfig{Node: "w-1", PodCIDRs: prefixes("10.244.0.0/16"), ByBridge: true},
 		"sysctl-underlay.conf":            templates.Sysctl{IPv6: true, Underlay: true},
-		"muster-backup.service":           templates.BackupUnit{Directories: []string{"/mnt/back ups"}, Reads: []string{"/etc/kubernetes/pki/ca.key", "/etc/s3 key", "/srv/s3"}},
+		"muster-backup.service":           templates.BackupUnit{Directories: []string{"/mnt/back ups", "/mnt/backup$"}, Reads: []string{"/etc/kubernetes/pki/ca.key", "/etc/s3 key", "/srv/s3"}},
 		"muster-backup.timer":             templates.BackupSchedule{First: 10 * time.Minute, Every: 6 * time.Hour},
 		"muster-standby.service":          templates.StandbyUnit{},
 		"muster-standby.timer":            templates.StandbyTimerUnit{},

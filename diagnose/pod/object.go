@@ -56,7 +56,7 @@ func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, 
 	}
 	err = o.createFrom(ctx, podsPath, fmt.Appendf(nil, pausePod, o.name, node, image, int(underlay.LongestTest.Seconds())))
 	if denied(err) {
-		return diagnose.Pod{Finding: diagnose.NotTried(err.Error())}, nil
+		return diagnose.Pod{Finding: diagnose.NotTried(strings.ReplaceAll(err.Error(), o.name, "muster-test"))}, nil
 	}
 	if err != nil {
 		return diagnose.Pod{}, err

@@ -31,7 +31,9 @@ type campaign struct {
 
 // TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful changes.
 func TestCampaign(t *testing.T) {
-	c := &campaign{user: newUser(t, lab.Spec{Name: "e2e-campaign", Machines: lab.Standard(1, 2, 0, 1536)}), nodes: []string{"cp-1", "w-1", "w-2"}, outcomes: map[string]int{}}
+	machines := lab.Standard(1, 2, 0, 1536)
+	machines[0].Roles = []string{"control-plane", "etcd", "worker"} // which gets the image of the sample
+	c := &campaign{user: newUser(t, lab.Spec{Name: "e2e-campaign", Machines: machines}), nodes: []string{"cp-1", "w-1", "w-2"}, outcomes: map[string]int{}}
 	c.muster(t, "init")
 	c.muster(t, "sample")
 	c.image = c.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
@@ -46,6 +48,7 @@ func TestCampaign(t *testing.T) {
 	t.Run("new name servers", c.newNameServers)
 	t.Run("CoreDNS keeps its memory", c.moreMemory)
 	t.Run("a setting that acts late", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "kubelet: {maxPods: 1}"}) })
+	t.Run("plan fails as apply would", c.refusedPlan)
 	t.Run("muster is killed", c.undoneWithoutOperator)
 	t.Run("CoreDNS is taken back", c.harmfulCorefile)
 

@@ -7,8 +7,11 @@ package scenarios
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/muster-project/muster/lab"
 )
 
 const denyAll = `apiVersion: networking.k8s.io/v1
@@ -44,7 +47,7 @@ func (c *campaign) newNameServers(t *testing.T) {
 // undoneWithoutOperator kills muster when it has broken a host.
 func (c *campaign) undoneWithoutOperator(t *testing.T) {
 	restore := c.keepInventory(t)
-	dropIn := c.fileWith(t, "version = 3\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n")
+	dropIn := c.fileWith(t, "version = 3\n[plugins.\"io.containerd.cri.v1.runtime\"]\ndrain_exec_sync_io_timeout = \"never\"\n")
 	c.edit(t, "- name: w-1\n", fmt.Sprintf("- name: w-1\n    containerd: {dropIns: [%q]}\n", dropIn))
 	r := c.runUntil(t, "does not pass its health probes", func(p *os.Process) { _ = p.Kill() }, "muster", "apply")
 	restore()
@@ -78,4 +81,36 @@ func (c *campaign) moreMemory(t *testing.T) {
 	if got := c.kubectl(t, "-n", "kube-system", "get", "deployment/coredns", "-o", "jsonpath={..limits.memory}"); got != "300Mi" {
 		t.Errorf("the limit is %s", got)
 	}
+}
+
+func (c *campaign) refusedPlan(t *testing.T) {
+	defer c.keepInventory(t)()
+	invalid := c.fileWith(t, "{apiVersion: v1, kind: Service, metadata: {name: a, namespace: default}, spec: {ports: [{port: 70000}]}}")
+	c.edit(t, "\nhosts:\n", fmt.Sprintf("\nmanifests: [%q]\nhosts:\n", invalid))
+	c.exits(t, 5, "70000", "plan")
+	c.exits(t, 5, "70000", "apply")
+}
+
+// TestLostDisks gates a change of three control planes, of which two then lose their disks.
+func TestLostDisks(t *testing.T) {
+	u := newUser(t, lab.Spec{Name: "e2e-disks", Machines: lab.Standard(3, 0, 0, 1536)})
+	u.edit(t, "api:\n", "api:\n  vip: "+vip+"\n")
+	u.muster(t, "init")
+	u.edit(t, "\nhosts:\n", "\narguments: {kube-apiserver: {event-ttl: 2h}}\nhosts:\n")
+	u.exits(t, 0, "cp-3 passes the probes", "apply")
+	u.exits(t, 0, "is healthy", "status")
+	u.kubectl(t, "create", "configmap", "after-the-backup")
+	for _, name := range []string{"cp-2", "cp-3"} {
+		must(t, u.lab.Kill(t.Context(), name))
+		must(t, u.lab.Erase(t.Context(), name))
+		must(t, u.lab.Start(t.Context(), name))
+		must(t, u.lab.WaitSSH(t.Context(), name))
+	}
+	first := u.remedy(t, "next:", "status")
+	u.refused(t, "`muster etcd recover cp-1`", "replace", "cp-2")
+	if strings.Join(first, " ") != "muster etcd recover cp-1" {
+		t.Fatalf("the first remedy is %q", first)
+	}
+	u.muster(t, append(first[1:], "--yes")...)
+	u.on(t, "cp-1", kubectlOnHost("get configmap after-the-backup"))
 }

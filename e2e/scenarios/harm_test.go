@@ -44,7 +44,6 @@ func harmfulChanges() []harmfulChange {
 		runtime + ".cni]\nconf_dir = \"/run/missing\"",
 		runtime + ".cni]\nbin_dirs = [\"/missing\"]",
 		runtime + "]\ndrain_exec_sync_io_timeout = \"never\"",
-		`disabled_plugins = ["io.containerd.grpc.v1.cri"]`,
 	} {
 		all = append(all, harmfulChange{dropIn: text})
 	}

@@ -36,12 +36,11 @@ spec:
     metadata: {labels: {app: %[1]s}}
     spec:
       terminationGracePeriodSeconds: 0
-      tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
           - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: %[1]s}}}
-      containers: [{name: server, image: %[2]q, args: [netexec, --http-port=8080]}]
+      containers: [{name: server, image: %[2]q, imagePullPolicy: Never, args: [netexec, --http-port=8080]}]
 ---
 apiVersion: v1
 kind: Service
@@ -61,7 +60,7 @@ func (c *campaign) judge(t *testing.T) error {
 			if r.code == 0 && strings.Contains(r.stdout, want) {
 				return r.stdout, nil
 			}
-			if ctx.Err() == nil {
+			if r.stdout+r.stderr != "" {
 				last = r
 			}
 			time.Sleep(time.Second)

@@ -3,6 +3,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -37,20 +38,23 @@ func (CurrentNameServers) Touches() []Touch { return nil }
 
 // Done reports whether no pod is outdated.
 func (s CurrentNameServers) Done(_ context.Context, h *host.Host) (bool, error) {
-	return len(s.Outdated(h)) == 0, nil
+	pods, err := s.Outdated(h)
+	return err == nil && len(pods) == 0, err
 }
 
 // Outdated returns the names of the running pods with other name servers than a new pod would get.
-func (CurrentNameServers) Outdated(h *host.Host) []string {
+func (CurrentNameServers) Outdated(h *host.Host) ([]string, error) {
 	logs, _ := filepath.Glob(h.Path("/var/log/pods/kube-system_coredns-*")) // the patterns are valid
 	if len(logs) == 0 {
-		return nil
+		return nil, nil
 	}
 	var kubelet struct {
 		ResolvConf string `yaml:"resolvConf"`
 	}
-	config, _ := readIfExists(h, templates.KubeletConfigPath)
-	_ = yaml.Unmarshal([]byte(config), &kubelet) // without it no name servers are known
+	config, err := readIfExists(h, templates.KubeletConfigPath)
+	if err = cmp.Or(err, yaml.Unmarshal([]byte(config), &kubelet)); err != nil {
+		return nil, fmt.Errorf("read %s: %w", templates.KubeletConfigPath, err)
+	}
 	want := resolvconf.Servers(h.Path(kubelet.ResolvConf))
 	var pods []string
 	for _, dir := range logs {
@@ -60,7 +64,7 @@ func (CurrentNameServers) Outdated(h *host.Host) []string {
 			pods = append(pods, name)
 		}
 	}
-	return pods
+	return pods, nil
 }
 
 // forwardsTo returns the name servers of a pod whose Corefile uses them.
@@ -82,11 +86,11 @@ func forwardsTo(h *host.Host, uid string) []netip.Addr {
 // Do evicts the pods, and waits until they have ended.
 func (s CurrentNameServers) Do(ctx context.Context, h *host.Host) error {
 	return poll.Within(ctx, 5*time.Minute, silently, func(ctx context.Context) (string, error) {
-		pods := s.Outdated(h)
+		pods, err := s.Outdated(h)
 		if len(pods) == 0 {
-			return "", nil
+			return "", err
 		}
-		_, err := h.API.Call(ctx, s.As, host.Call{
+		_, err = h.API.Call(ctx, s.As, host.Call{
 			Method: http.MethodPost, Path: kube.Object(kube.Pods, kube.System, pods[0]) + "/eviction", ContentType: "application/json",
 			Body: fmt.Appendf(nil, `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pods[0]),
 		})

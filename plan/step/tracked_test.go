@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/templates"
 )
 
 // listed returns an object of the inventory's manifests, and has the API know its kind.
@@ -67,6 +68,19 @@ func manifestSamples() []sample {
 				return step.ManifestsAccepted{Objects: []step.Manifest{listed(w, "v1", "Service", "web")}}
 			},
 			resolve: func(w world) { w.API.Webhook = &host.StatusError{Code: http.StatusNotFound} }, // its namespace
+		},
+		{
+			kind: "current-name-servers", silence: loop(templates.KubeletConfigPath),
+			make: func(w world) step.Step {
+				w.Write(templates.KubeletConfigPath, 0o644, "resolvConf: /etc/resolv.conf")
+				w.Write("/etc/resolv.conf", 0o644, "nameserver 192.0.2.2")
+				w.Write("/var/log/pods/kube-system_coredns-a_1/0.log", 0o644, "")
+				w.Write("/sys/fs/cgroup/kubepods.slice/kubepods-pod1.slice/a.scope/cgroup.procs", 0o644, "7\n")
+				w.Write("/proc/7/root/etc/resolv.conf", 0o644, "nameserver 192.0.2.1")
+				w.Write("/proc/7/root/etc/coredns/Corefile", 0o644, "forward . /etc/resolv.conf")
+				return step.CurrentNameServers{}
+			},
+			resolve: func(w world) { w.Write("/proc/7/root/etc/resolv.conf", 0o644, "nameserver 192.0.2.2") },
 		},
 		{
 			kind: "manifests-ready", silence: silent,

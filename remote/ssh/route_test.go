@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -204,11 +205,15 @@ func TestConditionsOfTheConfiguration(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(f.home, ".ssh", "more"), []byte("Host m1\n\t"+reach), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	current, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
 	host := inventory.Host{SSH: inventory.SSH{Host: "m1", FirstContact: inventory.Refuse}}
 	for _, text := range []string{
 		"Match host m1 exec \"true\"\n\t" + reach,
 		"Match exec \"test %n = m1\"\n\t" + reach,
-		"Match user root\n\t" + reach,
+		"Match user " + current.Username + "\n\t" + reach,
 		"Host m1\n\tHostName 127.0.0.1\nMatch final host 127.0.0.1\n\tUser ops\n\t" + reach,
 		"Match originalhost m? localuser *\n\t" + reach,
 		"Include more\n",

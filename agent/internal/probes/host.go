@@ -54,7 +54,7 @@ func conntrack(h *host.Host) *diagnose.Finding {
 
 // upstream finds pods of CoreDNS that forward to name servers which the host no longer has.
 func upstream(h *host.Host) *diagnose.Finding {
-	pods := step.CurrentNameServers{}.Outdated(h)
+	pods, _ := step.CurrentNameServers{}.Outdated(h) // a damaged configuration is drift
 	if len(pods) == 0 {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
@@ -63,12 +64,11 @@ type Gate struct {
 	Config
 	stop context.CancelCauseFunc
 
-	measure    sync.Once
-	before     map[string]diagnose.Probes // nil until a host is disturbed
-	kinds      map[string]string
-	unmeasured error
+	measured atomic.Bool
+	before   map[string]diagnose.Probes // nil until a host is disturbed
+	kinds    map[string]string
 
-	probing sync.Mutex // a host has one test pod at a time
+	probing chan struct{} // is full while probes run: a host has one test pod at a time
 
 	mu         sync.Mutex
 	next       *round
@@ -93,7 +93,7 @@ var errStopped = errors.New("the run was stopped")
 // New returns a gate, and the context for the run. The caller passes the run's events to Event, and then calls Verify and Finish.
 func New(ctx context.Context, c Config) (*Gate, context.Context) {
 	c.Inventory = c.Inventory.Indexed()
-	g := &Gate{Config: c, hosts: map[string]*progress{}}
+	g := &Gate{Config: c, hosts: map[string]*progress{}, probing: make(chan struct{}, 1)}
 	for _, t := range c.Plan.Tasks {
 		g.hosts[t.Host] = &progress{}
 		g.hosts[t.About()] = &progress{}
@@ -129,21 +129,28 @@ func (g *Gate) installed(host string) bool { return len(g.Facts[host].Installed)
 
 // Measure probes all installed hosts of the plan, unless that was done before.
 func (g *Gate) Measure(ctx context.Context) error {
-	g.measure.Do(func() {
-		hosts := slices.DeleteFunc(g.Plan.Hosts(), func(name string) bool { return !g.installed(name) })
-		if len(hosts) == 0 {
-			return
-		}
-		g.Report("testing " + prose.ShortList(hosts) + " before the change")
-		begun := time.Now()
-		g.before, g.unmeasured = g.Probe(ctx, g.controlPlaneFirst(hosts))
-		g.Timeout = max(g.Timeout, 2*time.Since(begun))
-		g.kinds = map[string]string{}
-		for _, name := range hosts {
-			g.kinds[name] = g.kindOf(name)
-		}
-	})
-	return g.unmeasured
+	if g.measured.Load() {
+		return nil
+	}
+	g.probing <- struct{}{}
+	defer func() { <-g.probing }()
+	hosts := slices.DeleteFunc(g.Plan.Hosts(), func(name string) bool { return !g.installed(name) })
+	if g.measured.Load() || len(hosts) == 0 {
+		return nil
+	}
+	g.Report("testing " + prose.ShortList(hosts) + " before the change")
+	begun := time.Now()
+	before, err := g.Probe(ctx, g.controlPlaneFirst(hosts))
+	if err != nil {
+		return err
+	}
+	g.before, g.kinds = before, map[string]string{}
+	g.Timeout = max(g.Timeout, 2*time.Since(begun))
+	for _, name := range hosts {
+		g.kinds[name] = g.kindOf(name)
+	}
+	g.measured.Store(true)
+	return nil
 }
 
 // kindOf includes the probes that a host passes: one that is ill proves nothing for those that are not.

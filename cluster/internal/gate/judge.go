@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/muster-project/muster/cluster/internal/health"
@@ -32,33 +31,39 @@ type verdict struct {
 // round is one call of Probe for all hosts that have waited for it.
 type round struct {
 	hosts   []string
-	once    sync.Once
+	done    chan struct{}
 	witness string
 	results map[string]diagnose.Probes
 	err     error
 }
 
-// probe returns a round that began after the call.
+// probe returns a round that began after the call. The first host of a round runs it.
 func (g *Gate) probe(ctx context.Context, host string) *round {
 	g.mu.Lock()
-	g.next = cmp.Or(g.next, &round{})
+	first := g.next == nil
+	if first {
+		g.next = &round{done: make(chan struct{})}
+	}
 	r := g.next
 	r.hosts = append(r.hosts, host)
 	g.mu.Unlock()
+	if !first {
+		<-r.done
+		return r
+	}
+	defer close(r.done)
+	g.probing <- struct{}{}
+	defer func() { <-g.probing }()
 
-	r.once.Do(func() {
-		g.probing.Lock()
-		defer g.probing.Unlock()
-		g.mu.Lock()
-		g.next = nil
-		r.witness = g.witness(r.hosts)
-		g.mu.Unlock()
-		hosts := g.controlPlaneFirst(r.hosts)
-		if r.witness != "" {
-			hosts = append(hosts, r.witness)
-		}
-		r.results, r.err = g.Probe(ctx, hosts)
-	})
+	g.mu.Lock()
+	g.next = nil
+	r.witness = g.witness(r.hosts)
+	g.mu.Unlock()
+	hosts := g.controlPlaneFirst(r.hosts)
+	if r.witness != "" {
+		hosts = append(hosts, r.witness)
+	}
+	r.results, r.err = g.Probe(ctx, hosts)
 	return r
 }
 

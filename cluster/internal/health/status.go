@@ -129,5 +129,5 @@ func (h *Host) found(f *diagnose.Finding) {
 // a rotation, one line each. A certificate that expires is a reason for a rotation, and not
 // against it.
 func (s Status) RotationProblems() []string {
-	return s.problems("certificates-end", "renewal", "backup-fails")
+	return s.problems(append([]string{"certificates-end", "renewal", "backup-fails"}, suspects...)...) // which count by their symptoms
 }

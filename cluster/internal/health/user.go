@@ -194,7 +194,11 @@ var podPath = []string{templates.ShimService, templates.ContainerdService, templ
 func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, error) {
 	probes := l.examined[i].Probes
 	for _, unit := range podPath {
-		if f := probes[unit]; f != nil && (unit != templates.BalancerService || l.writer != "") {
+		switch f := probes[unit]; {
+		case f == nil:
+		case unit == templates.BalancerService && l.writer == "": // the runtime can be tested without the API
+		case unit == templates.ShimService && f.Fault == "unit-down": // each pod gets a shim of its own
+		default:
 			return diagnose.Pod{Finding: f}, nil
 		}
 	}
