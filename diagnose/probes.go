@@ -68,6 +68,8 @@ var probeFaults = FaultTable{
 		"raise net.netfilter.nf_conntrack_max with the inventory's key `sysctl`, or find the program that opens the connections"},
 	{"unit-frozen", "unit", "systemd shows a service as active, and it does nothing",
 		"`systemctl kill --signal=CONT SUBJECT` on HOST lets it continue"},
+	{"port-blocked", "unit", "a service runs, and connections to it time out even on its own host",
+		"remove the rule that drops them, which `nft list ruleset` on HOST shows; `muster ports HOST -o nftables` lists what has to be accepted"},
 	{"service-fails", "unit", "systemd shows a service as active, and its clients get errors or no answer",
 		"`systemctl reload-or-restart SUBJECT` on HOST starts it again; if that does not help, see `journalctl -u SUBJECT`"},
 	{"disk-read-only", "unit", "pods stay in ContainerCreating, or a service ends with \"read-only file system\"",

@@ -101,7 +101,6 @@ func TestLostDisks(t *testing.T) {
 	u.exits(t, 0, "is healthy", "status")
 	u.kubectl(t, "create", "configmap", "after-the-backup")
 	for _, name := range []string{"cp-2", "cp-3"} {
-		must(t, u.lab.Kill(t.Context(), name))
 		must(t, u.lab.Erase(t.Context(), name))
 		must(t, u.lab.Start(t.Context(), name))
 		must(t, u.lab.WaitSSH(t.Context(), name))

@@ -40,6 +40,14 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 		results["node"] = node.Finding()
 	}
 	all.Wait()
+	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != "unit-down" }) {
+		for i, s := range present {
+			if f := findings[i]; f == nil || f.Fault != "unit-frozen" { // whose queue of connections may be full
+				all.Go(func() { findings[i] = cmp.Or(blocked(ctx, h, s), f) })
+			}
+		}
+		all.Wait()
+	}
 	for i, s := range present {
 		results[s.Unit] = findings[i]
 	}
@@ -84,6 +92,25 @@ func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding
 		return diagnose.About(unit, j.fault, j.failure+": "+diagnose.Reason(err))
 	}
 	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
+}
+
+// blocked finds a port to which the host's own firewall drops packets. Otherwise the kernel accepts or refuses a
+// connection at once, whatever the program does. It runs only after a failure, as servers log a client that sends nothing.
+func blocked(ctx context.Context, h *host.Host, s services.Service) *diagnose.Finding {
+	for _, p := range s.Ports {
+		if p.Network != "tcp" || p.Wanted != nil {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, 3*time.Second)
+		conn, err := h.Net().Dial(limited, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
+		cancel()
+		if err == nil {
+			_ = conn.Close() // nothing was sent
+		} else if os.IsTimeout(err) && ctx.Err() == nil {
+			return diagnose.About(s.Unit, "port-blocked", fmt.Sprintf("this host drops connections to TCP port %d of %s", p.Number, s.Unit))
+		}
+	}
+	return nil
 }
 
 // frozen finds a service whose processes the kernel does not run.

@@ -33,7 +33,7 @@ var (
 	// order has causes before their symptoms, and among causes the remedy that loses least first. At "" are all
 	// other faults, in the order of their table.
 	order = slices.Concat(
-		[]string{"quorum-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "disk-read-only", "disk-full"},
+		[]string{"quorum-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "port-blocked", "disk-read-only", "disk-full"},
 		suspects, []string{"unit-down", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
 	)
 )
@@ -67,7 +67,8 @@ func Compare(a, b *diagnose.Finding) int {
 	row := func(f *diagnose.Finding) int {
 		return slices.IndexFunc(faults, func(row diagnose.Fault) bool { return row.Name == f.Fault })
 	}
-	return cmp.Or(rank(*a)-rank(*b), row(a)-row(b), slices.Index(units, a.Subject)-slices.Index(units, b.Subject))
+	specific := min(len(b.Subject), 1) - min(len(a.Subject), 1)
+	return cmp.Or(rank(*a)-rank(*b), row(a)-row(b), specific, slices.Index(units, a.Subject)-slices.Index(units, b.Subject))
 }
 
 // placed is a finding with its host.
@@ -149,7 +150,7 @@ func (p placed) explains(f placed) bool {
 	case p.Subject == "forwarding", p.Fault == "conntrack-full":
 		return f.in(traffic)
 	case slices.Contains(aside, f.Fault):
-		return rank(*p.Finding) <= slices.Index(order, "drift") && p.Fault != "unit-frozen"
+		return rank(*p.Finding) <= slices.Index(order, "drift") && !slices.Contains(units, p.Subject)
 	}
 	return true
 }
