@@ -23,7 +23,7 @@ func (s State) servers(inv inventory.Inventory) map[string]APIVersion {
 		if !f.Served || f.APIServer.Version == "" {
 			continue
 		}
-		v := APIVersion{f.APIServer.Version, cmp.Or(f.APIServer.Emulated, query.MinorOf(f.APIServer.Version))}
+		v := APIVersion{Version: f.APIServer.Version, Emulated: cmp.Or(f.APIServer.Emulated, query.MinorOf(f.APIServer.Version))}
 		installed[h.Name] = v
 		if f.APIServer.Enabled {
 			enabled[h.Name] = v

@@ -62,7 +62,7 @@ func (g Restore) validate(inv inventory.Inventory) error {
 // apiServer returns the version of the API servers of the backup's cluster. It is empty if
 // muster has not installed that.
 func (g Restore) apiServer() APIVersion {
-	return APIVersion{g.Manifest.Kubernetes, cmp.Or(g.Manifest.Emulated, query.MinorOf(g.Manifest.Kubernetes))}
+	return APIVersion{Version: g.Manifest.Kubernetes, Emulated: cmp.Or(g.Manifest.Emulated, query.MinorOf(g.Manifest.Kubernetes))}
 }
 
 // readable returns an error if API servers of the inventory's version cannot read the database:

@@ -20,7 +20,7 @@ import (
 // ignore are warnings.
 func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
 	c.start(nil)
-	r, err := c.install(ctx, Converge{Ignore: ignore})
+	r, err := c.apply(ctx, change{Converge: Converge{Ignore: ignore}, installs: true})
 	if err != nil || !r.Done {
 		return r, err
 	}
@@ -41,11 +41,7 @@ func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (R
 		return Result{}, errors.New("no host is named")
 	}
 	c.start(AbsentOthers(hosts...))
-	return c.install(ctx, Converge{Hosts: hosts, Ignore: ignore})
-}
-
-func (c *Cluster) install(ctx context.Context, g Converge) (Result, error) {
-	return c.apply(ctx, change{Converge: g, installs: true})
+	return c.apply(ctx, change{Converge: Converge{Hosts: hosts, Ignore: ignore}, installs: true})
 }
 
 // verifyInstall tests a pod on each node of an install or a join.

@@ -29,11 +29,10 @@ type campaign struct {
 	outcomes map[string]int
 }
 
-// TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful changes.
-func TestCampaign(t *testing.T) {
+func newCampaign(t *testing.T, name string) *campaign {
 	machines := lab.Standard(1, 2, 0, 1536)
 	machines[0].Roles = []string{"control-plane", "etcd", "worker"} // which gets the image of the sample
-	c := &campaign{user: newUser(t, lab.Spec{Name: "e2e-campaign", Machines: machines}), nodes: []string{"cp-1", "w-1", "w-2"}, outcomes: map[string]int{}}
+	c := &campaign{user: newUser(t, lab.Spec{Name: name, Machines: machines}), nodes: []string{"cp-1", "w-1", "w-2"}, outcomes: map[string]int{}}
 	c.muster(t, "init")
 	c.muster(t, "sample")
 	c.image = c.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
@@ -42,8 +41,12 @@ func TestCampaign(t *testing.T) {
 	if found := c.report(t); len(found.causes) > 0 {
 		t.Fatalf("an undisturbed cluster has findings:\n%s", found.text)
 	}
-	defer func() { t.Logf("seed %d: %v", *campaignSeed, c.outcomes) }()
+	return c
+}
 
+// TestHealth has the cases of status and of the gate that the campaign does not generate.
+func TestHealth(t *testing.T) {
+	c := newCampaign(t, "e2e-health")
 	t.Run("restrictions are no fault", c.restricted)
 	t.Run("new name servers", c.newNameServers)
 	t.Run("CoreDNS keeps its memory", c.moreMemory)
@@ -51,12 +54,20 @@ func TestCampaign(t *testing.T) {
 	t.Run("plan fails as apply would", c.refusedPlan)
 	t.Run("muster is killed", c.undoneWithoutOperator)
 	t.Run("CoreDNS is taken back", c.harmfulCorefile)
+	for _, d := range knownDamages() {
+		t.Run(d.name, func(t *testing.T) { c.damage(t, d) })
+	}
+}
 
+// TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful changes.
+func TestCampaign(t *testing.T) {
+	c := newCampaign(t, "e2e-campaign")
+	defer func() { t.Logf("seed %d: %v", *campaignSeed, c.outcomes) }()
 	random := rand.New(rand.NewPCG(*campaignSeed, 0))
 	damages := c.damages(t)
 	t.Logf("the plan leads to %d faults", len(damages))
 	name := strings.NewReplacer("/", "_", "\n", " ").Replace
-	for _, d := range append(knownDamages(), drawByKind(random, damages, *campaignFaults)...) {
+	for _, d := range drawByKind(random, damages, *campaignFaults) {
 		t.Run(name(d.name), func(t *testing.T) { c.damage(t, d) })
 	}
 	changes := harmfulChanges()

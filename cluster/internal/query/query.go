@@ -42,6 +42,7 @@ type Runner interface {
 // ReadOnly is a pool for callers that run only programs which change nothing.
 type ReadOnly struct{ *pool.Pool }
 
+// Run implements Runner.
 func (q ReadOnly) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
 	if argv[0] == templates.BinDir+"/kubectl" { // it is the fallback of get, and may print much
 		return q.Pool.Run(ctx, host, argv...)
