@@ -15,12 +15,13 @@ import (
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
-// timeout is how long a service on the same host may take to answer.
+// timeout is how long a service on the same host may take to pass.
 const timeout = 15 * time.Second
 
 // Run runs all probes at the same time.
@@ -81,17 +82,31 @@ func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding
 		return f
 	}
 	j := jobs[unit]
-	err := j.try(limited, h)
+	err := repeat(limited, h, j.try)
 	if err == nil {
 		return nil
-	}
-	if limited.Err() != nil {
-		err = fmt.Errorf("no answer within %s", timeout)
 	}
 	if j.fault != "" {
 		return diagnose.About(unit, j.fault, j.failure+": "+diagnose.Reason(err))
 	}
 	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
+}
+
+// repeat gives a service that has just started time to listen. It returns the last error that the end of ctx has not caused.
+func repeat(ctx context.Context, h *host.Host, try attempt) error {
+	last := fmt.Errorf("no answer within %s", timeout)
+	for {
+		err := try(ctx, h)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			last = err
+		}
+		if !poll.Sleep(ctx, time.Second/2) {
+			return last
+		}
+	}
 }
 
 // blocked finds a port to which the host's own firewall drops packets. Otherwise the kernel accepts or refuses a

@@ -24,16 +24,22 @@ func must(b *testing.B, err error) {
 	}
 }
 
-// BenchmarkManyObjects runs commands on five hosts whose API has the objects of a large cluster.
-func BenchmarkManyObjects(b *testing.B) {
+// installed returns a fleet that has a cluster.
+func installed(b *testing.B, hosts int) (options, *fakefleet.Fleet) {
 	o := options{dir: fakefleet.TempDir(b), muster: filepath.Join(b.TempDir(), "muster"), log: io.Discard}
 	_, err := program.Output(exec.Command("go", "build", "-trimpath", "-o", o.muster, "../../../cmd/muster"))
 	must(b, err)
-	f, stop, err := o.start(5)
+	f, stop, err := o.start(hosts)
 	must(b, err)
-	defer stop()
+	b.Cleanup(func() { stop() })
 	_, _, err = o.run(f, o.command(b.Context(), f, "init"))
 	must(b, err)
+	return o, f
+}
+
+// BenchmarkManyObjects runs commands on five hosts whose API has the objects of a large cluster.
+func BenchmarkManyObjects(b *testing.B) {
+	o, f := installed(b, 5)
 	for _, command := range []string{"status", "rolling w-1 --reboot", "plan"} {
 		args := strings.Fields(command)
 		if command == "plan" {
@@ -50,5 +56,14 @@ func BenchmarkManyObjects(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+func BenchmarkStatusOfAThousand(b *testing.B) {
+	o, f := installed(b, 1000)
+	for b.Loop() {
+		c, _, err := o.run(f, o.command(b.Context(), f, "status"))
+		must(b, err)
+		b.ReportMetric(float64(c.memory)/1e6, "peak-MB")
 	}
 }
