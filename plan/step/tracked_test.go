@@ -76,11 +76,12 @@ func manifestSamples() []sample {
 				w.Write("/etc/resolv.conf", 0o644, "nameserver 192.0.2.2")
 				w.Write("/var/log/pods/kube-system_coredns-a_1/0.log", 0o644, "")
 				w.Write("/sys/fs/cgroup/kubepods.slice/kubepods-pod1.slice/a.scope/cgroup.procs", 0o644, "7\n")
-				w.Write("/proc/7/root/etc/resolv.conf", 0o644, "nameserver 192.0.2.1")
-				w.Write("/proc/7/root/etc/coredns/Corefile", 0o644, "forward . /etc/resolv.conf")
+				w.Write("/run/containerd/a/etc/resolv.conf", 0o644, "nameserver 192.0.2.1")
+				w.Write("/run/containerd/a/etc/coredns/Corefile", 0o644, "forward . /etc/resolv.conf")
+				execute(w, step.Link{Path: "/proc/7/root", Target: "../../run/containerd/a"})
 				return step.CurrentNameServers{}
 			},
-			resolve: func(w world) { w.Write("/proc/7/root/etc/resolv.conf", 0o644, "nameserver 192.0.2.2") },
+			resolve: func(w world) { w.Write("/run/containerd/a/etc/resolv.conf", 0o644, "nameserver 192.0.2.2") },
 		},
 		{
 			kind: "manifests-ready", silence: silent,

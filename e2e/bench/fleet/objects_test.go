@@ -31,7 +31,7 @@ func installed(b *testing.B, hosts int) (options, *fakefleet.Fleet) {
 	must(b, err)
 	f, stop, err := o.start(hosts)
 	must(b, err)
-	b.Cleanup(func() { stop() })
+	b.Cleanup(stop)
 	_, _, err = o.run(f, o.command(b.Context(), f, "init"))
 	must(b, err)
 	return o, f
