@@ -33,11 +33,18 @@ func TestCordon(t *testing.T) {
 func TestCordonOfAnOperatorStays(t *testing.T) {
 	w := newWorld(t)
 	w.readyNode("theirs")
+	// As an install does. The API server tracks no owners for an object that was created without fields.
+	w.converge(step.Object{As: server.As, Path: "/api/v1/nodes", Name: "theirs", YAML: "{apiVersion: v1, kind: Node, metadata: {name: theirs, labels: {a: b}}}"})
 	w.converge(step.Cordon{As: server.As, Node: "theirs", On: true})
 	w.kubectl("uncordon theirs")
 	w.kubectl("cordon theirs")
 	w.converge(step.Cordon{As: server.As, Node: "theirs"})
 	w.has("node/theirs", "{.spec.unschedulable}", "true")
+
+	w.kubectl("uncordon theirs")
+	w.converge(step.Cordon{As: server.As, Node: "theirs", On: true})
+	w.converge(step.Cordon{As: server.As, Node: "theirs"})
+	w.has("node/theirs", "{.spec.unschedulable}", "")
 }
 
 func TestTaints(t *testing.T) {

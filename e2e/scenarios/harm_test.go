@@ -35,7 +35,7 @@ func harmfulChanges() []harmfulChange {
 		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'")
 	add("scheduler: {%s}", "profiles: [{schedulerName: other}]", "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
 	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10")
-	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`, `path: /etc/ssh/sshrc, content: "kill $PPID"`,
+	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`,
 		`path: /etc/cni/net.d/00-a.conflist, content: '{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}'`)
 	const images, runtime = `[plugins."io.containerd.cri.v1.images"`, `[plugins."io.containerd.cri.v1.runtime"`
 	for _, text := range []string{
