@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -126,7 +125,7 @@ func handshake(ctx context.Context, h *host.Host, to netip.AddrPort, config *tls
 	return nil
 }
 
-func readJSON[T templates.VIP | renewal.Plan | reconciler.Report | []netip.AddrPort](h *host.Host, path string) (value T, err error) {
+func readJSON[T templates.VIP | renewal.Plan | reconciler.Report](h *host.Host, path string) (value T, err error) {
 	text, err := os.ReadFile(h.Path(path))
 	if err != nil {
 		return value, err
@@ -204,12 +203,7 @@ func reachesSigner(ctx context.Context, h *host.Host) error {
 	if err != nil || len(plan.Signers) == 0 {
 		return err
 	}
-	signers := plan.Signers
-	for _, server := range listedServers(h) {
-		if signer := netip.AddrPortFrom(server.Addr(), templates.SignerPort); !slices.Contains(signers, signer) {
-			signers = append(signers, signer)
-		}
-	}
+	signers := renewal.WithListed(plan.Signers, h.Path(templates.BalancerMemoryPath))
 	results := make(chan error, len(signers))
 	for _, signer := range signers {
 		go func() { results <- handshake(ctx, h, signer, forSigner(h)) }()
@@ -220,10 +214,4 @@ func reachesSigner(ctx context.Context, h *host.Host) error {
 		}
 	}
 	return err
-}
-
-// listedServers returns the API servers that the balancer has learnt of. A host with only etcd knows none.
-func listedServers(h *host.Host) []netip.AddrPort {
-	servers, _ := readJSON[[]netip.AddrPort](h, templates.BalancerMemoryPath)
-	return servers
 }

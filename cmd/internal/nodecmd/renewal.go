@@ -11,9 +11,7 @@ import (
 	"io"
 	"log"
 	"net"
-	"net/netip"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/muster-project/muster/agent/renewal"
@@ -56,28 +54,12 @@ func renew(ctx context.Context, args []string, _ io.Reader, out io.Writer) error
 	if err := json.Unmarshal(data, &plan); err != nil {
 		return fmt.Errorf("%s: %w: run `muster apply` to write the file again", *file, err)
 	}
-	plan.Signers = withListed(plan.Signers, templates.BalancerMemoryPath)
+	plan.Signers = renewal.WithListed(plan.Signers, templates.BalancerMemoryPath)
 	api := &local.API{}
 	h := &host.Host{Root: "/", Units: &local.Systemd{}, Exec: local.Exec{}, API: api, Now: time.Now}
 	api.Path = h.Path
 	err = renewal.Renewer{Host: h, Plan: plan, Logf: log.New(out, "", 0).Printf}.Run(ctx)
 	return errors.Join(err, renewal.Save(h, err))
-}
-
-// withListed adds the signers of control planes that joined after the list was written.
-// A node's balancer knows their API servers; hosts with only etcd have none.
-func withListed(signers []netip.AddrPort, balancerMemory string) []netip.AddrPort {
-	var servers []netip.AddrPort
-	data, err := os.ReadFile(balancerMemory)
-	if len(signers) == 0 || err != nil || json.Unmarshal(data, &servers) != nil {
-		return signers
-	}
-	for _, server := range servers {
-		if signer := netip.AddrPortFrom(server.Addr(), templates.SignerPort); !slices.Contains(signers, signer) {
-			signers = append(signers, signer)
-		}
-	}
-	return signers
 }
 
 // certificates prints what it can read, also beside an error.
