@@ -117,6 +117,9 @@ var remedyCommand = regexp.MustCompile("next: `(?:muster ((?:apply|undo)[^`]*)`|
 
 func (c *campaign) damage(t *testing.T, d damage) {
 	if out, err := c.hosts.Run(t.Context(), d.host, d.inject); err != nil {
+		if d.named != "" { // unlike a generated fault, a known one always applies
+			t.Fatalf("inject the fault: %v %s", err, out)
+		}
 		t.Skipf("this machine cannot have the fault: %v %s", err, out)
 	}
 	defer c.release(t, d)

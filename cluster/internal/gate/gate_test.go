@@ -80,7 +80,7 @@ type machine struct {
 }
 
 func (m machine) Apply(_ context.Context, steps step.List, _ bool, each func(step.Event)) error {
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // on the clock of synctest, so that hosts with slots overlap
 	each(step.Event{Text: steps[0].String(), State: step.Started})
 	m.mu.Lock()
 	defer m.mu.Unlock()
