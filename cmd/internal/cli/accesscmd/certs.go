@@ -46,10 +46,10 @@ func newCertsStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [HOST...]", Short: "Show all certificates, and whether they are renewed",
 		Example: "muster certs status",
-		Long: "Show each certificate of each host: the CA that signed it, its names, and how long it is still valid.\n" +
-			"Hosts renew their certificates themselves. A ! marks those that should have been renewed by now, and CAs\n" +
-			"that have to be replaced within a year. The exit code is 0 if there are none and 1 if there are some.\n\n" +
-			"While the CAs are replaced, the last lines show how far that is.",
+		Long: "Show every certificate on each host, with its issuing CA, its names and its remaining validity.\n\n" +
+			"Hosts renew their own certificates. A ! marks a certificate whose renewal is overdue, or a CA that must be " +
+			"replaced within a year. The exit code is 1 if anything is marked, and 0 otherwise.\n\n" +
+			"During a CA rotation, the last lines show its progress.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)

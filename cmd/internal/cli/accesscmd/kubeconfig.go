@@ -26,12 +26,12 @@ func NewKubeconfigCommand() *cobra.Command {
 	var o kubeconfigOptions
 	cmd := &cobra.Command{
 		Use:     "kubeconfig",
-		Short:   "Add the cluster to your kubeconfig, or log in other people",
+		Short:   "Add the cluster to your kubeconfig, or issue one for a user",
 		Example: "muster kubeconfig --use\nmuster kubeconfig --user dev --group team --for 24h > dev.yaml",
-		Long: "Makes a key here, has its certificate signed on a control plane, and adds the\n" +
-			"cluster to your kubeconfig, with all rights. An entry of another cluster is never overwritten.\n\n" +
-			"With --user it prints a kubeconfig for a person, who has the rights that you give to the name " +
-			"and its groups; with --kubeconfig it adds the login to that file.",
+		Long: "Add the cluster to your kubeconfig, with full administrator rights. muster creates a private key on this computer, and a " +
+			"control plane signs the certificate. An entry that belongs to another cluster is never overwritten.\n\n" +
+			"With --user, muster prints a kubeconfig for another person, who has the rights that you grant to that user " +
+			"name and its groups. Add --kubeconfig to write the login to a file instead.",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.person.check(cmd, o.kube) },
 		RunE:    o.RunE(session.Reads, o.run),
@@ -39,7 +39,7 @@ func NewKubeconfigCommand() *cobra.Command {
 	o.Add(cmd)
 	session.AddKubeconfig(cmd, &o.kube)
 	o.person.add(cmd)
-	cmd.Flags().BoolVar(&o.print, "print", false, "print a file with this cluster alone, and change none")
+	cmd.Flags().BoolVar(&o.print, "print", false, "print a kubeconfig for this cluster only, and change no file")
 	return cmd
 }
 

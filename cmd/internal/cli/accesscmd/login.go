@@ -37,11 +37,11 @@ type loginFlags struct {
 const defaultValidity = 8 * time.Hour
 
 func (l *loginFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&l.user, "user", "", "name of a person, for whom the file is")
-	cmd.Flags().StringArrayVar(&l.groups, "group", nil, "group of the person; can be repeated")
-	cmd.Flags().DurationVar(&l.validity, "for", defaultValidity, "how long the person can use it, in hours or minutes: 8h, 720h; at most a year")
-	cmd.Flags().StringVar(&l.csrFile, "csr", "", "certificate request of the person, whose key then stays where it is")
-	cmd.Flags().BoolVar(&l.oidc, "oidc", false, "for all people who log in through the provider of the inventory (api.oidc); has no person's credentials")
+	cmd.Flags().StringVar(&l.user, "user", "", "name of the user to issue a kubeconfig for")
+	cmd.Flags().StringArrayVar(&l.groups, "group", nil, "group that the user belongs to; can be repeated")
+	cmd.Flags().DurationVar(&l.validity, "for", defaultValidity, "how long the user's certificate is valid, in hours or minutes: 8h, 720h; at most a year")
+	cmd.Flags().StringVar(&l.csrFile, "csr", "", "file with the user's certificate signing request, so that the private key stays with the user")
+	cmd.Flags().BoolVar(&l.oidc, "oidc", false, "issue a kubeconfig without personal credentials, for all users of the inventory's identity provider (api.oidc)")
 }
 
 // check returns all errors that can be known before a host is contacted.

@@ -25,25 +25,28 @@ func newRotateCACommand() *cobra.Command {
 	var o rotateCAOptions
 	cmd := &cobra.Command{
 		Use:     "rotate-ca",
-		Short:   "Replace the CAs, also by those of another algorithm",
+		Short:   "Replace the CAs, optionally with another key algorithm",
 		Example: "muster certs rotate-ca\nmuster certs rotate-ca --until drop",
-		Long: "Creates new CAs and replaces all certificates in four steps: trust (all hosts have both CAs), reissue (the new one has signed the certificates of hosts), " +
-			"switch (API servers present its certificates) and drop (the former one is trusted nowhere). The cluster has to be healthy after each. " +
-			"API servers restart one at a time, in drop and where a program has to read a new key or CA: a single one does not answer meanwhile.\n\n" +
-			"The command ends before drop, which ends the access of old kubeconfigs: write them again with `muster kubeconfig`, then run it with --until drop. " +
-			"Write them once more after that, as they trust both CAs until then.\n\n" +
-			"After an interruption the same command continues. --abort returns to the former CAs from every step. Every control plane has to answer, and for drop every host.",
+		Long: "Create new CAs and replace all certificates, in four stages. After the trust stage, all hosts trust both the old and the new CAs. " +
+			"After reissue, the hosts have certificates from the new CAs. After switch, the API servers present certificates from the new CA. " +
+			"After drop, no host trusts the old CAs. The cluster must be healthy after each stage.\n\n" +
+			"API servers restart one at a time in the drop stage, and in any other stage in which they need a restart to load " +
+			"a new key or CA. With a single control plane, the API is down during the restart.\n\n" +
+			"By default the command stops before the drop stage, which invalidates old kubeconfigs. Reissue the kubeconfigs with `muster kubeconfig`, then run " +
+			"this command with --until drop. Afterwards, reissue the kubeconfigs once more so that they no longer trust the old CA.\n\n" +
+			"If the command is interrupted, run it again to resume. --abort returns to the old CAs at any point until drop has " +
+			"finished. Every control plane must be reachable, and the drop stage needs every host.",
 		Args:    cobra.NoArgs,
 		PreRunE: o.validate,
 		RunE:    o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)
-	cmd.Flags().StringVar(&o.rotate.Until, "until", cluster.StageSwitch, "last step to do: trust, reissue, switch or drop")
-	cmd.Flags().BoolVar(&o.rotate.Abort, "abort", false, "return to the former CAs, and delete the new ones")
-	cmd.Flags().StringVar((*string)(&o.rotate.Algorithm), "algorithm", "", "of the new CAs: ecdsa-p256 (the default), ecdsa-p384 or rsa-3072")
-	cmd.Flags().BoolVar(&o.rotate.ServiceAccounts, "service-accounts", false, "replace the key for tokens of service accounts, too; tokens in Secrets become invalid")
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print what the next step would change, and change nothing")
-	cmd.Flags().BoolVar(&o.Yes, "yes", false, "do not ask before drop")
+	cmd.Flags().StringVar(&o.rotate.Until, "until", cluster.StageSwitch, "last stage to run: trust, reissue, switch or drop")
+	cmd.Flags().BoolVar(&o.rotate.Abort, "abort", false, "return to the old CAs, and delete the new ones")
+	cmd.Flags().StringVar((*string)(&o.rotate.Algorithm), "algorithm", "", "key algorithm of the new CAs: ecdsa-p256 (the default), ecdsa-p384 or rsa-3072")
+	cmd.Flags().BoolVar(&o.rotate.ServiceAccounts, "service-accounts", false, "also replace the key that signs service account tokens; tokens stored in Secrets become invalid")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print what the next stage would change, and change nothing")
+	cmd.Flags().BoolVar(&o.Yes, "yes", false, "do not ask for confirmation before the drop stage")
 	return cmd
 }
 
@@ -85,7 +88,7 @@ func explainRotation(ctx context.Context, c *session.Session, r cluster.Rotation
 	case len(r.Left) == 0:
 		c.Say("next: write all other kubeconfigs once more. Those from before this step still trust the former CA, with whose key others can pose as the API server:\n" +
 			"  muster kubeconfig --user NAME --group GROUP\n" +
-			"and restart pods that use the API and run since before the rotation, as docs/operations/rotate-ca.md explains")
+			"and restart pods that use the API and run since before the rotation, as `muster help rotate-ca` explains")
 	case r.Left[0] != cluster.StageDrop:
 		c.Say("next: `muster certs rotate-ca` goes on, and `muster certs rotate-ca --abort` returns")
 	default:

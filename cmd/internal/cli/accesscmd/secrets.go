@@ -31,7 +31,7 @@ func newSecretsStatusCommand() *cobra.Command {
 	var o secretsStatusOptions
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show which keys the API servers use", Args: cobra.NoArgs,
-		Example: "muster cluster secrets status",
+		Example: "muster secrets status",
 		RunE:    o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
@@ -81,10 +81,11 @@ func newSecretsRotateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rotate",
 		Short:   "Encrypt all Secrets with a new key",
-		Example: "muster cluster secrets rotate",
-		Long: "Creates a key, waits until every API server can read with it, encrypts with it, writes all Secrets again, and removes the former key. " +
-			"No service restarts. It takes about two minutes, as API servers read their keys every minute.\n\n" +
-			"After an interruption the same command continues. Every control plane has to answer.",
+		Example: "muster secrets rotate",
+		Long: "Encrypt all Secrets with a new key. muster creates the key and waits until every API server can decrypt with it. Then " +
+			"muster switches encryption to the new key, rewrites all Secrets and removes the old key.\n\n" +
+			"No service restarts. The rotation takes about two minutes, because API servers reload their keys once a minute.\n\n" +
+			"Every control plane must be reachable. If the command is interrupted, run it again to resume.",
 		Args: cobra.NoArgs,
 		RunE: o.RunE(session.Changes, o.run),
 	}

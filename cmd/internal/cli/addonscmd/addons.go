@@ -31,9 +31,9 @@ import (
 func NewAddonsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "addons", Short: "Enable and disable add-ons in the inventory",
-		Long: "Add-ons are programs of other projects that run in the cluster. The inventory file has those that are switched on, as `addons: [metrics-server]`. " +
-			"`enable` and `disable` change only that entry of the file; `muster apply` then changes the cluster.\n\n" +
-			"The objects of an add-on that is switched off are deleted, but not its data: `muster apply --delete-data NAME` deletes that, too.",
+		Long: "Enable and disable add-ons, which are third-party programs that run in the cluster. The inventory file lists the enabled add-ons, as in `addons: " +
+			"[metrics-server]`. `enable` and `disable` only edit that list. Run `muster apply` afterwards to change the cluster.\n\n" +
+			"`muster apply` deletes the objects of a disabled add-on, but keeps its data. To delete the data too, run `muster apply --delete-data NAME`.",
 		SuggestFor: []string{"addon", "plugins"},
 	}
 	cmd.AddCommand(newAddonsListCommand(), newAddonsSetCommand("enable", true), newAddonsSetCommand("disable", false))
@@ -54,7 +54,7 @@ type addonsListOptions struct{ session.Flags }
 func newAddonsListCommand() *cobra.Command {
 	var o addonsListOptions
 	cmd := &cobra.Command{
-		Use: "list", Short: "List all add-ons, and which are switched on", Args: cobra.NoArgs,
+		Use: "list", Short: "List all add-ons, and show which are enabled", Args: cobra.NoArgs,
 		Example: "muster addons list",
 		RunE:    console.RunE(o.run),
 	}

@@ -27,7 +27,8 @@ import (
 func NewImagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "images", Short: "Manage the images in the cluster's registry",
-		Long:       "The add-on registry keeps images in the cluster, for nodes that reach no other registry. A pod uses them by their own names, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
+		Long: "Manage the images in the registry add-on, which serves nodes that cannot reach any other " +
+			"registry. A pod refers to such an image by its original name, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
 		SuggestFor: []string{"image", "registry"},
 	}
 	console.AddGroup(cmd, console.Changing, newImagesPushCommand(), newImagesRemoveCommand())
@@ -51,17 +52,19 @@ func newImagesPushCommand() *cobra.Command {
 	var o imagesPushOptions
 	cmd := &cobra.Command{
 		Use: "push FILE|IMAGE...", Short: "Push images from files, or from other registries",
-		Example: "muster cluster images push web.tar nginx:1.29",
-		Long: "A FILE is what `docker save`, `podman save` or `docker buildx build --output type=oci` has written, a directory with an OCI layout, or - for standard input: " +
-			"`docker save shop/web:1 | muster images push -`. An IMAGE, such as nginx:1.29, is copied from its registry, with the login of `docker login`.\n\n" +
-			"The connection to the cluster is that of SSH. Layers that the registry has are left out, so that the same command continues after an interruption.",
+		Example: "muster images push web.tar nginx:1.29",
+		Long: "Push images to the cluster's registry.\n\n" +
+			"FILE is an archive from `docker save`, `podman save` or `docker buildx build --output type=oci`, a directory with an " +
+			"OCI layout, or - for standard input: `docker save shop/web:1 | muster images push -`. An IMAGE, such as nginx:1.29, " +
+			"is copied from its registry with the credentials from `docker login`.\n\n" +
+			"The upload goes over SSH, and skips layers that the cluster's registry already has. If the command is interrupted, run it again to resume.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
-	cmd.Flags().StringVar(&o.push.name, "name", "", "name in the cluster, such as shop/web:1 (default: its own)")
-	cmd.Flags().BoolVar(&o.push.replace, "replace", false, "replace an image that has the same name and another content")
-	cmd.Flags().StringSliceVar(&o.push.platforms, "platform", nil, "of an IMAGE copy only these platforms, such as linux/amd64 (default: all)")
+	cmd.Flags().StringVar(&o.push.name, "name", "", "name of the image in the cluster, such as shop/web:1 (default: its original name)")
+	cmd.Flags().BoolVar(&o.push.replace, "replace", false, "replace an image that has the same name but different content")
+	cmd.Flags().StringSliceVar(&o.push.platforms, "platform", nil, "copy only these platforms of an IMAGE, such as linux/amd64 (default: all)")
 	return cmd
 }
 
@@ -159,7 +162,7 @@ func newImagesListCommand() *cobra.Command {
 	var o imagesListOptions
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the images in the cluster's registry", Args: cobra.NoArgs,
-		Example: "muster cluster images list",
+		Example: "muster images list",
 		RunE:    o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
@@ -207,10 +210,11 @@ func newImagesRemoveCommand() *cobra.Command {
 	var o imagesRemoveOptions
 	cmd := &cobra.Command{
 		Use: "remove IMAGE...", Short: "Remove images from the cluster's registry",
-		Example: "muster cluster images remove shop/web:1",
-		Long:    "Remove images from the cluster's registry. An hour after the last change, it deletes the layers that no other image has. Nodes keep what they have pulled.",
-		Args:    cobra.MinimumNArgs(1),
-		RunE:    o.RunE(session.Reads, o.run),
+		Example: "muster images remove shop/web:1",
+		Long: "Remove images from the cluster's registry. An hour after the last change, the registry deletes the layers " +
+			"that no remaining image uses. Nodes keep the images that they have already pulled.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
 	return cmd

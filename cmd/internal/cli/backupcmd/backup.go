@@ -28,8 +28,9 @@ import (
 func NewBackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup", Short: "List, create and download backups of the cluster",
-		Long: "Every control plane creates backups by itself (`backup:` in the inventory). Each one has the database, the CA keys and the inventory, is " +
-			"encrypted, and is restored on the spot to test it. `muster restore` makes a cluster of one.",
+		Long: "List, create and download backups of the cluster.\n\n" +
+			"Every control plane creates backups automatically, as configured by `backup:` in the inventory. A backup contains the etcd database, the CA keys and the " +
+			"inventory. Each backup is encrypted, and is verified immediately by a test restore. `muster restore` restores the cluster from a backup.",
 	}
 	console.AddGroup(cmd, console.Changing, newBackupCreateCommand())
 	console.AddGroup(cmd, console.Reading, NewBackupListCommand("list"), newBackupDownloadCommand())
@@ -106,7 +107,7 @@ func newBackupCreateCommand() *cobra.Command {
 	}
 	o.Add(cmd)
 	session.AddKeys(cmd, &o.keyFiles)
-	cmd.Flags().StringVar(&o.to, "to", "", "directory to download it to")
+	cmd.Flags().StringVar(&o.to, "to", "", "directory to download the backup to")
 	return cmd
 }
 
@@ -147,7 +148,7 @@ func newBackupDownloadCommand() *cobra.Command {
 	}
 	o.Add(cmd)
 	session.AddKeys(cmd, &o.keyFiles)
-	cmd.Flags().StringVar(&o.to, "to", ".", "directory to download it to")
+	cmd.Flags().StringVar(&o.to, "to", ".", "directory to download the backup to")
 	return cmd
 }
 

@@ -28,17 +28,18 @@ func (o *failoverOptions) addFlags(cmd *cobra.Command) {
 func newFailoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
-		Use: "failover", Short: "Continue the cluster at the second site, as the first one is lost", Args: cobra.NoArgs,
-		Example: "muster cluster standby failover -f second.yaml --dry-run",
-		Long: "Fetches the newest backup once more, says how old it is, and restores it on the hosts of the second site. What was written later is lost.\n\n" +
-			"While the first site answers, nothing is changed: two clusters with the same identity would both run all pods, and write to whatever these use outside. " +
-			"`muster standby switchover` stops the first site, and loses nothing.\n\n" +
-			"Interrupted, the same command continues.",
+		Use: "failover", Short: "Fail over to the second site after the first site is lost", Args: cobra.NoArgs,
+		Example: "muster standby failover -f second.yaml --dry-run",
+		Long: "Start the cluster at the second site after the first site is lost. muster tries once more to fetch the newest backup, prints the " +
+			"backup's age, and restores it on the hosts of the second site. Writes made after that backup are lost.\n\n" +
+			"muster refuses to fail over while the first site is reachable, because two clusters with the same identity would both run every pod and write to the " +
+			"same external systems. In that case use `muster standby switchover`, which stops the first site and loses no writes.\n\n" +
+			"If the command is interrupted, run it again to resume.",
 		SuggestFor: []string{"activate", "promote", "takeover"},
 		RunE:       o.RunE(session.Changes, o.runFailover),
 	}
 	o.addFlags(cmd)
-	cmd.Flags().BoolVar(&o.failover.Force, "force", false, "continue although the first site answers, as for a drill; backups are not copied")
+	cmd.Flags().BoolVar(&o.failover.Force, "force", false, "fail over even if the first site is reachable, as in a drill; backup.copies is then ignored")
 	return cmd
 }
 
@@ -49,11 +50,14 @@ func (o *failoverOptions) runFailover(ctx context.Context, c *session.Session, _
 func newSwitchoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
-		Use: "switchover", Short: "Stop the cluster at its first site, and continue it at the second", Args: cobra.NoArgs,
-		Example: "muster cluster standby switchover -f second.yaml",
-		Long: "Stops the API servers of the first site, creates a last backup, and has the second site fetch it. Then it stops all services and pods of the first site and " +
-			"restores the backup at the second one. No object is lost. The content of volumes is not moved.\n\n" +
-			"If it fails before the second site runs, `muster apply --start-stopped` with the first site's inventory starts the cluster there again. Interrupted, the same command continues.",
+		Use: "switchover", Short: "Stop the first site, and move the cluster to the second site", Args: cobra.NoArgs,
+		Example: "muster standby switchover -f second.yaml",
+		Long: "Move the running cluster to the second site. muster stops the API servers at the first site and creates a final backup, " +
+			"which the second site fetches. Then muster stops all services and pods at the first site, and restores the backup at the " +
+			"second site. No API object is lost, but the contents of volumes are not moved.\n\n" +
+			"If the switchover fails before the second site is running, you can restart the first site: run " +
+			"`muster apply --start-stopped` with the first site's inventory.\n\n" +
+			"If the command is interrupted, run it again to resume.",
 		RunE: o.RunE(session.Changes, o.runSwitchover),
 	}
 	o.addFlags(cmd)
@@ -78,7 +82,7 @@ func (o *failoverOptions) move(ctx context.Context, c *session.Session, workflow
 		return nil
 	}
 	err = c.LogIn(ctx, o.failover.Kubeconfig)
-	c.Say("Cluster %s runs at the second site, and %s is its inventory now. Next: have clients use %s. docs/operations/second-site.md has the way back.",
+	c.Say("Cluster %s runs at the second site, and %s is its inventory now. Next: have clients use %s. `muster help second-site` has the way back.",
 		c.Inventory.Cluster, c.File, c.Inventory.API.Endpoint)
 	return err
 }

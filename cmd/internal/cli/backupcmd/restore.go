@@ -30,11 +30,13 @@ func NewRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "restore BACKUP",
 		Short:   "Restore the cluster from a backup",
-		Example: "muster cluster restore demo.backup --dry-run",
-		Long: "Reads the whole backup and refuses one that is damaged before it changes anything. Then it stops the control plane on all hosts, starts etcd and an API " +
-			"server with the content of the backup, and has the other hosts join them. The former data of etcd stay on each host, under another name.\n\n" +
-			"Without an inventory file it only writes the one of the backup. For new machines, change the addresses there, then run it again: names and networks stay.\n\n" +
-			"What was written after the backup is lost. Pods of the old hosts go on running where the backup has them.",
+		Example: "muster restore demo.backup --dry-run",
+		Long: "Restore the cluster from a backup. Before it changes anything, muster reads the whole backup and refuses it if it is " +
+			"damaged. Then muster stops the control plane on all hosts, starts etcd and one API server from the backup, and joins " +
+			"the other hosts. Each host keeps its previous etcd data under another name.\n\n" +
+			"If you have no inventory file, the command only writes out the inventory from the backup. To restore on new machines, " +
+			"change the addresses in that file, keep the names and networks, and run the command again.\n\n" +
+			"Writes made after the backup are lost. Pods on the existing hosts keep running if the backup contains them.",
 		SuggestFor:        []string{"recover"},
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.FixedCompletions([]string{"backup"}, cobra.ShellCompDirectiveFilterFileExt),

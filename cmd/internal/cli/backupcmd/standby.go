@@ -25,9 +25,10 @@ import (
 func NewStandbyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standby", Short: "Manage a second site, and fail over to it",
-		Long: "The hosts of a second site have an inventory file of their own, which names that of the first one (`standby: {primary: muster.yaml}`). They " +
-			"fetch the backups of the cluster, and have its programs and images. Nothing runs there until `failover` or `switchover`.\n\n" +
-			"docs/operations/second-site.md has every step, and the way back.",
+		Long: "Manage a second site that can take over the cluster. The second site has its own inventory file, which refers to the first " +
+			"site's file: `standby: {primary: muster.yaml}`. Its hosts fetch the cluster's backups, and store the cluster's programs " +
+			"and images. Kubernetes does not run there until a `failover` or `switchover`.\n\n" +
+			"`muster help second-site` describes every step, including how to return to the first site.",
 		SuggestFor: []string{"dr", "replica", "site"},
 	}
 	console.AddGroup(cmd, console.Changing, newStandbySetupCommand(), newFailoverCommand(), newSwitchoverCommand())
@@ -41,10 +42,12 @@ func newStandbySetupCommand() *cobra.Command {
 	var o standbySetupOptions
 	cmd := &cobra.Command{
 		Use: "setup", Short: "Prepare the hosts of the second site", Args: cobra.NoArgs,
-		Example: "muster cluster standby setup -f second.yaml",
-		Long: "Checks the hosts as `init` does, uploads the programs and images, and has the future control planes fetch the backups of the cluster every 15 minutes. " +
-			"On the control planes of the first site it adds their SSH keys, which can read the encrypted backups and nothing else.\n\n" +
-			"Run it again when a control plane of either site is new, and after an upgrade: write the new version into the file of this site before.",
+		Example: "muster standby setup -f second.yaml",
+		Long: "Prepare the hosts of the second site. muster checks the hosts as `muster init` does, uploads the programs and images, and " +
+			"configures the standby control planes to fetch the cluster's backups every 15 minutes. It authorizes their SSH keys on the " +
+			"first site's control planes, where these keys can only read the encrypted backups.\n\n" +
+			"Run the command again when either site gets a new control plane. After an upgrade, set the new " +
+			"version in the second site's inventory file, then run the command again.",
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
@@ -65,9 +68,10 @@ func newStandbyStatusCommand() *cobra.Command {
 	var o standbyStatusOptions
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show how old the newest backup at the second site is", Args: cobra.NoArgs,
-		Example: "muster cluster standby status -f second.yaml",
-		Long: "Shows the newest backup that each future control plane has, when one was restored there for a test, the free space, and whether the programs and " +
-			"images of this bundle are there. The exit code is 0 if the second site can continue the cluster now, and 1 if not.",
+		Example: "muster standby status -f second.yaml",
+		Long: "Show the state of each standby control plane: its newest backup, the time of its last test restore, its free " +
+			"disk space, and whether it has the programs and images of the current bundle.\n\n" +
+			"The exit code is 0 if the second site is ready to take over, and 1 otherwise.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
@@ -187,10 +191,11 @@ type standbyTestOptions struct {
 func newStandbyTestCommand() *cobra.Command {
 	var o standbyTestOptions
 	cmd := &cobra.Command{
-		Use: "test", Short: "Restore the newest backup for a test at the second site", Args: cobra.NoArgs,
-		Example: "muster cluster standby test -f second.yaml",
-		Long: "Has each future control plane open its newest backup, restore the database into a temporary directory, start etcd on it without a network, and compare " +
-			"all keys and values. Your private key stays on this computer: the hosts get the key of that one backup.",
+		Use: "test", Short: "Test a restore of the newest backup at the second site", Args: cobra.NoArgs,
+		Example: "muster standby test -f second.yaml",
+		Long: "Test the newest backup on each standby control plane. The host decrypts the backup, restores the database into a " +
+			"temporary directory, starts etcd on it without a network, and verifies all keys and values.\n\n" +
+			"Your private key stays on this computer. A host receives only the key for that one backup.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)

@@ -30,14 +30,16 @@ func NewBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle",
 		Short: "Build, list and verify what gets installed",
-		Long: "A bundle is a directory, or one file, with everything muster installs: programs and container\n" +
-			"images, each with its version, licence, origin and digest. The default is $MUSTER_BUNDLE; without it\n" +
-			bundle.PackedName("VERSION", "amd64") + " beside the program muster or in the working directory, and then\n" +
-			"muster/bundles/VERSION in the user's cache directory, where `build` and `patch` write it. If there is none, a release of muster downloads its own, from $MUSTER_MIRROR if that is set.",
+		Long: "Build and inspect bundles. A bundle is a directory or a single file with all programs and container " +
+			"images that muster installs, each with its version, licence, origin and digest.\n\n" +
+			"By default muster uses the bundle in $MUSTER_BUNDLE. If that variable is not set, muster looks for " +
+			bundle.PackedName("VERSION", "amd64") + " next to its own executable and in the working directory, and then for " +
+			"muster/bundles/VERSION in the user's cache directory, where `build` and `patch` write bundles. " +
+			"If no bundle is found, a release build of muster downloads its bundle, from $MUSTER_MIRROR if that variable is set.",
 		Args: cobra.NoArgs,
 	}
 	cmd.PersistentFlags().StringVar(&choice.kubernetes, "kubernetes", "",
-		"`version` of Kubernetes (default that of the inventory file, or without one "+kubernetes.Newest().Version+")")
+		"`version` of Kubernetes (default: the inventory's version or, without an inventory, "+kubernetes.Newest().Version+")")
 	cmd.AddCommand(newBundleBuildCommand(&choice), newBundlePatchCommand(&choice), newBundleVersionsCommand(), newBundleListCommand(&choice),
 		newBundleVerifyCommand(&choice), newBundleExtractCommand(&choice), newBundlePackCommand(&choice), newBundleSBOMCommand(&choice))
 	return cmd
@@ -55,23 +57,23 @@ func newBundleBuildCommand(choice *bundleChoice) *cobra.Command {
 		Use:     "build",
 		Short:   "Build or update a bundle",
 		Example: "muster bundle build\nmuster bundle build --arch amd64,arm64 --addons all",
-		Long: "Builds each artifact from its sources, or takes it from the cache if nothing it is\n" +
-			"made from has changed. What is in the bundle already and not asked for stays in it.",
+		Long: "Build or update a bundle. Each artifact is built from source, or taken from the cache if its inputs have not " +
+			"changed. Artifacts that are already in the bundle stay there, even if you do not request them.",
 		Args: cobra.NoArgs,
 		RunE: console.RunE(o.run),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.settings.Out, "out", "", "directory to write it to; $MUSTER_BUNDLE names another default")
-	f.StringVar(&o.settings.Cache, "cache", "", "directory of finished artifacts (default muster/bundle in the user's cache directory)")
-	f.StringVar(&o.settings.Source, "source", "", "muster's source tree (default the one around the working directory)")
-	f.StringVar(&o.settings.From, "from", "", "directory or http(s) URL of release files to take instead of building (docs/bundle.md)")
-	f.BoolVar(&o.settings.Download, "download", false, "take the release files that can be reached, from $MUSTER_MIRROR if that is set, and compile the rest")
+	f.StringVar(&o.settings.Out, "out", "", "directory to write the bundle to; $MUSTER_BUNDLE overrides the default")
+	f.StringVar(&o.settings.Cache, "cache", "", "cache directory for built artifacts (default muster/bundle in the user's cache directory)")
+	f.StringVar(&o.settings.Source, "source", "", "muster's source tree (default: the tree that contains the working directory)")
+	f.StringVar(&o.settings.From, "from", "", "directory or http(s) URL with release files to use instead of compiling (see: muster help bundle-guide)")
+	f.BoolVar(&o.settings.Download, "download", false, "download the release files that are reachable, from $MUSTER_MIRROR if it is set, and compile the rest")
 	f.StringSliceVar(&o.settings.Groups, "group", []string{bundle.Core, bundle.Test}, "groups to build: core, test, client (crictl, helm, k9s), peer")
-	f.StringSliceVar(&o.settings.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default that of this computer)")
-	f.StringSliceVar(&o.settings.Addons, "addons", nil, "add-ons to build, or all (default those of the inventory file and of the bundle)")
+	f.StringSliceVar(&o.settings.Architectures, "arch", nil, "architectures of the hosts: amd64, arm64 (default: this computer's architecture)")
+	f.StringSliceVar(&o.settings.Addons, "addons", nil, "add-ons to build, or all (default: the add-ons in the inventory file and in the bundle)")
 	f.StringSliceVar(&o.settings.Only, "only", nil, "artifacts to build, instead of groups")
 	f.StringVar(&o.settings.Checksums, "checksums", "", checksumsUsage)
-	f.StringSliceVar(&o.check, "check-reproducible", nil, "build these artifacts twice, from nothing and in other places, and compare their digests")
+	f.StringSliceVar(&o.check, "check-reproducible", nil, "build these artifacts twice from scratch, in different directories, and compare their digests")
 	return cmd
 }
 
@@ -152,7 +154,7 @@ func newBundleVerifyCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleVerifyOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:     "verify",
-		Short:   "Read a whole bundle and name all that is damaged or missing",
+		Short:   "Check a whole bundle for damaged or missing files",
 		Example: "muster bundle verify",
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(o.run),

@@ -39,12 +39,11 @@ func newBundleExtractCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleExtractOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "extract ARTIFACT...",
-		Short: "Take programs out of a bundle, such as kubectl and helm",
-		Long: "Writes the files of each artifact into a directory, checked.\n\n" +
-			"kubectl, helm and k9s are written for this computer, which has to run Linux. crictl is written\n" +
-			"for the hosts; if the bundle has both architectures, crictl is for amd64 and crictl-arm64 for arm64.\n\n" +
-			"The bundle of a release has all four. `muster bundle build --group client` adds helm, k9s and\n" +
-			"crictl to your own.",
+		Short: "Extract programs such as kubectl and helm from a bundle",
+		Long: "Extract the files of each named artifact into a directory, and verify them.\n\n" +
+			"kubectl, helm and k9s are extracted for this computer, which must run Linux. crictl is extracted for the hosts. If " +
+			"the bundle has both architectures, crictl is for amd64 and crictl-arm64 is for arm64.\n\n" +
+			"A release bundle contains all four programs. To add helm, k9s and crictl to your own bundle, run `muster bundle build --group client`.",
 		Example: "muster bundle extract kubectl helm k9s --to ~/.local/bin\n" +
 			"muster bundle extract crictl && scp crictl HOST:",
 		Args: cobra.MinimumNArgs(1),

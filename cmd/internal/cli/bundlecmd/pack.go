@@ -34,8 +34,9 @@ func newBundlePackCommand(choice *bundleChoice) *cobra.Command {
 		Use:     "pack",
 		Short:   "Write a bundle to one file, for another computer",
 		Example: "muster bundle pack --to offline/",
-		Long: "muster opens the file as it is: beside the program muster or in the working directory, where it needs no\n" +
-			"flag, or named by --bundle. The file is not larger than the directory, and has the signature, if there is one.",
+		Long: "Pack a bundle into one file that you can copy to another computer. The file is no larger than the " +
+			"bundle's directory, and includes the signature if the bundle is signed.\n\n" +
+			"You do not need to unpack the file. muster finds it next to the muster executable or in the working directory. For any other location, use --bundle.",
 		Args: cobra.NoArgs,
 		RunE: console.RunE(o.run),
 	}

@@ -33,19 +33,20 @@ func newBundlePatchCommand(choice *bundleChoice) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "patch PROJECT=VERSION...",
 		Short: "Add a patch release of Kubernetes, containerd or runc",
-		Long: "Downloads the projects' own release files, checks their SHA256, and writes a bundle with them. All other programs " +
-			"are those of the present bundle. It needs no Go and changes no host. $MUSTER_MIRROR names a directory or URL to download from.",
+		Long: "Create a bundle with a patch release of Kubernetes, containerd or runc. muster downloads the upstream release files " +
+			"and verifies their SHA256 checksums. All other programs are taken from the current bundle.\n\n" +
+			"The command does not need Go, and changes no host. To download from a mirror, set $MUSTER_MIRROR to a directory or URL.",
 		Example: "muster bundle patch kubernetes=1.37.4 && muster upgrade 1.37.4\nmuster bundle patch containerd=2.4.4 runc=1.6.2 && muster apply",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    console.RunE(o.run),
 	}
 	session.AddBundle(cmd, &choice.dir)
-	cmd.Flags().StringVar(&o.patch.Out, "out", "", "directory to write it to (default muster/bundles/VERSION in the user's cache directory)")
+	cmd.Flags().StringVar(&o.patch.Out, "out", "", "directory to write the bundle to (default muster/bundles/VERSION in the user's cache directory)")
 	cmd.Flags().StringVar(&o.patch.Checksums, "checksums", "", checksumsUsage)
 	return cmd
 }
 
-const checksumsUsage = "file with the SHA256 of each release file, as sha256sum prints them; needed with http"
+const checksumsUsage = "file with the SHA256 of each release file, in sha256sum format; required for http URLs"
 
 func (o *bundlePatchOptions) run(ctx context.Context, s console.Streams, args []string) error {
 	o.patch.Versions, o.patch.Progress = map[string]string{}, session.BuildProgress(s)

@@ -21,8 +21,8 @@ func newBundleSBOMCommand(choice *bundleChoice) *cobra.Command {
 		Use:     "sbom [PROGRAM...]",
 		Short:   "Print a software bill of materials, for scanners",
 		Example: "muster bundle sbom > sbom.json",
-		Long: "Prints every program and image of a bundle with its licence, origin and checksum, and the Go modules that\n" +
-			"are linked into it, as CycloneDX JSON. Programs of muster itself that are named as files are added.",
+		Long: "Print a software bill of materials as CycloneDX JSON. It lists every program and image in the bundle with its licence, origin, " +
+			"checksum and linked Go modules. To include muster's own executables, pass their paths as arguments.",
 		Args: cobra.ArbitraryArgs,
 		RunE: console.RunE(o.run),
 	}

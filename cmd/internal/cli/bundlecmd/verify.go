@@ -22,13 +22,13 @@ func NewVerifyCommand() *cobra.Command {
 		Use:     "verify [DIRECTORY]",
 		Short:   "Check the files of a downloaded release",
 		Example: "muster verify downloads/",
-		Long: "Checks the signature of SHA256SUMS in a directory, and the checksums of the other files there. The public\n" +
-			"key is part of muster: a release that was checked once checks the next one. docs/releases.md has the same check\n" +
-			"without muster.",
+		Long: "Verify the signature of SHA256SUMS in a directory, and the checksums of the other files there.\n\n" +
+			"muster trusts the release keys that it was built with, so a release that you have verified can verify the next one. If your build has no " +
+			"release key, pass one with --signers. `muster help releases` shows how to do the same check without muster.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: console.RunE(o.run),
 	}
-	cmd.Flags().StringVar(&o.signers, "signers", "", "`file` with other public keys, as ssh-keygen has them for allowed signers")
+	cmd.Flags().StringVar(&o.signers, "signers", "", "`file` with public keys to trust instead of the built-in keys, in ssh-keygen's allowed signers format")
 	return cmd
 }
 

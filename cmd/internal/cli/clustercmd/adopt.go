@@ -25,11 +25,11 @@ func NewAdoptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "adopt",
 		Short:   "Take over a running kubeadm cluster, with its pods and data",
-		Example: "muster cluster adopt --dry-run",
-		Long: "Replaces the static pods, the kubelet, containerd, kube-proxy and flannel of a kubeadm cluster by muster's services, host by host. " +
-			"The cluster keeps its CAs, tokens, networks and data, and pods keep running. `muster inventory import` writes the inventory.\n\n" +
-			"It first reports where the inventory differs from the cluster and which settings would be lost, and asks. " +
-			"After an interruption or a failure, run it again to continue.",
+		Example: "muster adopt --dry-run",
+		Long: "Take over a running kubeadm cluster. One host at a time, muster replaces the static pods, the kubelet, containerd, kube-proxy and flannel with its own services. " +
+			"The cluster keeps its CAs, tokens, networks and data, and pods keep running. Create the inventory first, with `muster inventory import`.\n\n" +
+			"Before it starts, muster reports where the inventory differs from the cluster and which settings would be lost, and " +
+			"asks you to confirm. If the command fails or is interrupted, run it again to resume.",
 		SuggestFor: []string{"migrate", "import"},
 		Args:       cobra.NoArgs,
 		RunE:       o.RunE(session.Changes, o.run),

@@ -25,16 +25,20 @@ func NewApplyCommand() *cobra.Command {
 		Use:     "apply [HOST... | FILE]",
 		Short:   "Change the cluster to match the inventory",
 		Example: "muster apply\nmuster apply w-1 w-2\nmuster apply friday.plan",
-		Long: "Makes the cluster, or the named hosts of it, as the inventory says: installs what is missing, mends what was changed, and restarts " +
-			"only what has to be. `muster plan` says beforehand what that is.\n\n" +
-			"One host of each kind goes first. If a host fails a health probe that it passed before, the run stops, and the change is taken back there.\n\n" +
-			"With the FILE of `muster plan -o FILE` it does exactly that. If anything has changed since, it lists what, and changes nothing; the exit code is 8 then.\n\n" +
-			"If the version of Kubernetes in the inventory has changed, all hosts are upgraded in turn, after a backup: each node is drained before. `muster rollback` returns to the version before.\n\n" +
-			"A bundle with the next minor version of etcd upgrades its members first, in a run of its own.\n\n" +
-			"What the inventory takes away, compared with the one that was applied last, is listed first, and a terminal is asked. " +
-			"A host that loses a role is drained, reset and installed again, after a question.\n\n" +
-			"Hosts that cannot be reached are left out and named; the exit code is 6 then. Without a quorum of etcd, and if this run cannot start one, nothing is changed.\n\n" +
-			"It also renews certificates that are due. Hosts do that themselves, too.",
+		Long: "Change the cluster, or the named hosts, to match the inventory. muster installs what is missing, repairs drift, " +
+			"and restarts only the services that need it. `muster plan` previews the changes.\n\n" +
+			"In each group of similar hosts, one host gets the change first. If a host fails a health probe that " +
+			"it passed before, muster stops and reverts the change on that host.\n\n" +
+			"With a FILE saved by `muster plan -o FILE`, muster applies exactly that plan. If the plan is out of " +
+			"date, muster lists the differences, changes nothing and exits with code 8.\n\n" +
+			"If the Kubernetes version in the inventory has changed, muster creates a backup and upgrades the hosts in turn. A minor upgrade drains each node first, " +
+			"unless no other node could take its pods. A patch upgrade leaves pods running. `muster rollback` returns to the previous version.\n\n" +
+			"If the bundle has the next minor version of etcd, muster first upgrades the etcd members in a separate run.\n\n" +
+			"If the inventory omits something that the last applied inventory had, muster lists these removals first and, on a terminal, " +
+			"asks you to confirm. A host that loses a role is drained, reset and reinstalled after you confirm.\n\n" +
+			"Unreachable hosts are skipped and reported, and the exit code is then 6. If etcd has no " +
+			"quorum and this run cannot restore it, muster changes nothing.\n\n" +
+			"The command also renews certificates that are due, although hosts normally renew their own.",
 		SuggestFor: []string{"renew", "update"},
 		RunE:       o.RunE(session.Changes, o.run),
 	}
@@ -42,7 +46,7 @@ func NewApplyCommand() *cobra.Command {
 	session.AddConverge(cmd, &o.apply.Converge)
 	o.AddYes(cmd)
 	cmd.Flags().BoolVar(&o.apply.All, "all", false, "change nothing unless every host can be reached")
-	cmd.Flags().BoolVar(&o.keepFailed, "keep-failed", false, "leave the change on a host that it breaks, for debugging")
+	cmd.Flags().BoolVar(&o.keepFailed, "keep-failed", false, "do not revert a change that breaks a host, so that you can debug it")
 	return cmd
 }
 

@@ -29,8 +29,9 @@ func NewInitCommand() *cobra.Command {
 		Example: "muster init\nmuster init -f prod.yaml --use",
 
 		SuggestFor: []string{"create", "deploy", "install", "up"},
-		Long: "Checks the hosts, installs the cluster, tests a pod on every node, creates a backup, and adds\n" +
-			"the cluster to your kubeconfig. Cut off or failed, the same command goes on where it stopped.",
+		Long: "Install a cluster on the hosts in the inventory. muster checks the hosts, installs the cluster, runs a test " +
+			"pod on every node, creates a backup, and adds the cluster to your kubeconfig.\n\n" +
+			"If the command fails or is interrupted, run it again to resume.",
 		Args: cobra.NoArgs,
 		RunE: o.RunE(session.Changes, o.run),
 	}
@@ -57,10 +58,11 @@ func NewJoinCommand() *cobra.Command {
 	var o joinOptions
 	cmd := &cobra.Command{
 		Use:     "join HOST...",
-		Short:   "Add hosts of the inventory to the running cluster",
-		Example: "muster cluster join w-3 w-4",
-		Long: "Installs the named hosts, has them join, and tests a pod on each. Workers need nothing on other hosts but certificates that a control plane signs; " +
-			"a new control plane or member of etcd is made known to the others.",
+		Short:   "Add hosts from the inventory to the running cluster",
+		Example: "muster join w-3 w-4",
+		Long: "Install the named hosts, join them to the cluster, and run a test pod on each.\n\n" +
+			"Joining a worker changes no other host: a control plane only signs the worker's certificates. When a control " +
+			"plane or an etcd member joins, muster also configures the other hosts to use it.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: o.RunE(session.Changes, o.run),
 	}
@@ -78,7 +80,7 @@ func NewPhaseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "phase NAME",
 		Short:   "Run one phase of the install",
-		Example: "muster cluster phase coredns",
+		Example: "muster phase coredns",
 		Long:    "Phases, in the order of an install. What a phase needs from others has to be done already.",
 	}
 	for _, phase := range all.Phases() {
@@ -96,7 +98,7 @@ func newOnePhaseCommand(phase phases.Phase) *cobra.Command {
 	o := onePhaseOptions{phase: phase}
 	cmd := &cobra.Command{
 		Use: phase.Name(), Short: strings.ToUpper(phase.About()[:1]) + phase.About()[1:], Args: cobra.NoArgs,
-		Example: "muster cluster phase " + phase.Name(),
+		Example: "muster phase " + phase.Name(),
 		RunE:    o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)

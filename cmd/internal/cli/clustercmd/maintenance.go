@@ -23,11 +23,12 @@ func NewMaintenanceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "maintenance HOST on|off",
 		Short:   "Drain a host for maintenance, or return it to service",
-		Example: "muster cluster maintenance w-1 on",
-		Long: "on keeps new pods off the host, evicts the others, which respects disruption budgets, and moves the leadership of etcd to another host. " +
-			"off waits until the host is Ready and lets pods start there again. A node that you cordoned yourself stays cordoned.\n\n" +
-			"If the machine has failed and is off, on --dead starts its pods on other nodes, with the volumes that it had. Kubernetes does not do " +
-			"that by itself: a machine that is only cut off still writes to them.",
+		Example: "muster maintenance w-1 on",
+		Long: "Drain a host for maintenance, or return it to service.\n\n" +
+			"`on` cordons the node, evicts its pods while respecting PodDisruptionBudgets, and moves etcd leadership to another host. `off` " +
+			"waits until the node is Ready, and uncordons it. A node that you cordoned yourself stays cordoned.\n\n" +
+			"If the machine has failed and is powered off, `on --dead` starts its pods on other nodes and releases their volumes. Kubernetes does not " +
+			"do this automatically, because a machine that has only lost its connection may still write to the volumes.",
 		SuggestFor: []string{"drain", "cordon", "uncordon"},
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
@@ -45,7 +46,7 @@ func NewMaintenanceCommand() *cobra.Command {
 	}
 	o.Add(cmd)
 	session.AddDrain(cmd, &o.goal.Drain)
-	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machine is off already: its pods are not evicted, but started elsewhere")
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machine is already powered off: start its pods on other nodes without evicting them")
 	return cmd
 }
 

@@ -28,15 +28,16 @@ func NewPlanCommand() *cobra.Command {
 		Use:     "plan [HOST...]",
 		Short:   "Show what apply would change",
 		Example: "muster plan\nmuster plan -o friday.plan",
-		Long: "Prints what apply would change, with the differences of files and objects, and changes nothing. Hosts that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
-			"With -o FILE it also saves the plan: `muster apply FILE` does exactly that, or nothing.",
+		Long: "Show what `muster apply` would change, with diffs of files and objects. Nothing is changed. " +
+			"Unreachable hosts are skipped and reported, and the exit code is then 6.\n\n" +
+			"With -o FILE, muster also saves the plan. `muster apply FILE` then applies exactly that plan, or changes nothing if the plan is out of date.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
 	session.AddIgnore(cmd, &o.Ignore)
 	session.AddConverge(cmd, &o.goal)
 	o.to.format = "text"
-	cmd.Flags().VarP(&o.to, "output", "o", "text, json or yaml, or a file in which the plan is saved")
+	cmd.Flags().VarP(&o.to, "output", "o", "output format (text, json or yaml), or a file to save the plan in")
 	return cmd
 }
 

@@ -27,20 +27,21 @@ func NewRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove HOST...",
 		Short:   "Drain hosts and remove them from the cluster",
-		Example: "muster cluster remove w-2\nmuster cluster remove --dead cp-3",
-		Long: "Keeps new pods off the named hosts and evicts the others, which respects disruption budgets. Then it returns the hosts to what they " +
-			"were before the install, deletes their nodes and members of etcd, and has the API servers refuse their certificates. If a pod cannot be " +
-			"evicted in time, it is named, and its host stays in the cluster. A host that etcd needs for its quorum stays, too.\n\n" +
-			"A machine that will never answer is removed with --dead, also if the inventory no longer has it. It has to be off: its volumes are attached " +
-			"to other hosts.\n\n" +
-			"Afterwards take the hosts out of the inventory.",
+		Example: "muster remove w-2\nmuster remove --dead cp-3",
+		Long: "Drain the named hosts and remove them from the cluster. The drain respects PodDisruptionBudgets. muster then returns the hosts to their state " +
+			"before the install, deletes their Nodes and etcd members, and configures the API servers to reject their certificates.\n\n" +
+			"If a pod cannot be evicted in time, muster reports the pod and leaves its host in the " +
+			"cluster. muster does not remove a host that etcd needs for quorum.\n\n" +
+			"Use --dead for a machine that is permanently lost, even if it is no longer in the inventory. The machine " +
+			"must be powered off, because its volumes will be attached to other hosts.\n\n" +
+			"Afterwards, delete the hosts from the inventory.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
 	session.AddDrain(cmd, &o.goal.Drain)
 	o.AddLoss(cmd)
-	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machines are off and will never answer: they are neither drained nor reset")
+	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machines are powered off permanently: do not drain or reset them")
 	return cmd
 }
 
@@ -132,16 +133,17 @@ func NewReplaceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "replace HOST",
 		Short:   "Replace a dead host",
-		Example: "muster cluster replace cp-2",
-		Long: "Makes a new machine, under the name and address of a dead one, what that was: it removes the node and the member of etcd of the old machine, " +
-			"has the API servers refuse its certificates, and installs the new one. The old machine has to be off.\n\n" +
-			"A new machine has another SSH host key. muster refuses it until the old key is out of known_hosts, and prints the command for that.",
+		Example: "muster replace cp-2",
+		Long: "Replace a dead host with a new machine that has the same name and address. muster deletes the old machine's Node and etcd member, configures " +
+			"the API servers to reject its certificates, and installs the new machine. The old machine must be powered off.\n\n" +
+			"The new machine has a different SSH host key. muster refuses to connect until you remove the " +
+			"old key from known_hosts, and prints the command that removes it.",
 		Args: cobra.ExactArgs(1),
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)
 	o.AddDryRun(cmd)
-	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue although the old machine had volumes of local-path")
+	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local-path volumes")
 	return cmd
 }
 

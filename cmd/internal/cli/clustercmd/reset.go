@@ -26,21 +26,20 @@ func NewResetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "reset [HOST...]",
 		Short:   "Delete the cluster, and clean up its hosts",
-		Example: "muster cluster reset --dry-run",
+		Example: "muster reset --dry-run",
 
 		SuggestFor: []string{"delete", "destroy", "down", "uninstall"},
-		Long: "Ends everything that runs in the cluster, deletes its data, replays the journal of\n" +
-			"each host backwards, and compares the host with how it was before the install.\n\n" +
-			"Before that it saves a new backup and the existing ones on this computer, from which\n" +
-			"`muster restore` continues the cluster. The content of volumes is in no backup.\n" +
-			"If none can be saved and opened, a terminal is asked; --yes continues after a warning.\n\n" +
-			"With names it takes these hosts out of the cluster, which goes on without them.\n" +
-			"Their pods end at once, and their volumes of local-path are deleted: `muster remove`\n" +
-			"moves pods away first. Afterwards take the hosts out of the inventory.",
+		Long: "Delete the cluster, with all its workloads and data. On each host, muster reverts the changes that it has " +
+			"recorded, and compares the result with the host's state before the install.\n\n" +
+			"First, muster creates a backup and downloads it to this computer along with the existing backups, so that `muster restore` can " +
+			"restore the cluster. Backups do not include the contents of volumes. If muster cannot save and decrypt a backup, it asks you to " +
+			"confirm again. With --yes or without a terminal, it prints a warning and continues.\n\n" +
+			"If you name hosts, only those hosts are reset, and the rest of the cluster keeps running. Their pods are stopped without a drain, and their local-path " +
+			"volumes are deleted. To drain the hosts first, use `muster remove` instead. Afterwards, delete the hosts from the inventory.",
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
-	cmd.Flags().StringVar(&o.reset.Kubeconfig.Path, "kubeconfig", "", "file to take the cluster from (default: as kubectl has it)")
+	cmd.Flags().StringVar(&o.reset.Kubeconfig.Path, "kubeconfig", "", "kubeconfig file to remove the cluster from (default: the file that kubectl uses)")
 	cmd.Flags().BoolVar(&o.reset.DeleteBackups, "delete-backups", false, "save no backup on this computer: the reset cannot be undone")
 	session.AddKeys(cmd, &o.keys)
 	o.AddLoss(cmd)

@@ -40,14 +40,16 @@ func NewRollingCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rolling [HOST...] [-- COMMAND...]",
 		Short: "Run a command on all hosts in turn, reboot them, or both",
-		Long: "Runs a command as root on all hosts, or on the named ones, and reboots them with --reboot: control planes first, one at a time, then the workers, " +
-			"a tenth of them at once. Before its turn, the pods of a host move to other nodes, which respects disruption budgets, and the leadership of etcd to another host. " +
-			"The next hosts follow when it works again and all pods are ready.\n\n" +
-			"If a host fails, no other one begins. The failed host takes no new pods, and muster prints the commands that go on, or return it to service.\n\n" +
-			"The command has no input. Its output is printed, and saved on this computer.",
-		Example: "muster cluster rolling --reboot\n" +
-			"muster cluster rolling --reboot=if-required -- apt-get -y dist-upgrade\n" +
-			"muster cluster rolling --no-drain w-1 w-2 -- df -h /",
+		Long: "Run a command as root on all hosts, or on the named hosts, and reboot them if --reboot is set. Control " +
+			"planes go first, one at a time. Workers follow, a tenth of them at a time.\n\n" +
+			"Before a host's turn, muster drains it while respecting PodDisruptionBudgets, and moves etcd leadership to " +
+			"another host. muster moves on when the host is healthy again and all pods are ready.\n\n" +
+			"If a host fails, muster starts on no further hosts. The failed host stays cordoned, and muster " +
+			"prints the commands to resume the run or to return the host to service.\n\n" +
+			"COMMAND gets no standard input. Its output is printed, and saved on this computer.",
+		Example: "muster rolling --reboot\n" +
+			"muster rolling --reboot=if-required -- apt-get -y dist-upgrade\n" +
+			"muster rolling --no-drain w-1 w-2 -- df -h /",
 		SuggestFor: []string{"reboot", "restart", "exec"},
 		RunE:       o.RunE(session.Changes, o.run),
 	}
@@ -55,9 +57,9 @@ func NewRollingCommand() *cobra.Command {
 	o.Add(cmd)
 	session.AddIgnore(cmd, &o.Ignore)
 	session.AddDrain(cmd, &o.goal.Drain)
-	cmd.Flags().StringVar((*string)(&o.goal.Reboot), "reboot", "", "`when` to reboot a host afterwards: always, or if-required, which is where updates need it or that is not known")
+	cmd.Flags().StringVar((*string)(&o.goal.Reboot), "reboot", "", "`when` to reboot a host afterwards: always, or if-required (if updates need a reboot, or muster cannot find out)")
 	cmd.Flags().Lookup("reboot").NoOptDefVal = string(cluster.RebootAlways)
-	cmd.Flags().BoolVar(&o.goal.NoDrain, "no-drain", false, "leave pods on their nodes, for a command that does not disturb them")
+	cmd.Flags().BoolVar(&o.goal.NoDrain, "no-drain", false, "do not drain the nodes; use this for a command that does not disrupt pods")
 	return cmd
 }
 

@@ -20,9 +20,9 @@ func NewSampleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "sample",
 		Short:   "Run and test a sample application",
-		Example: "muster cluster sample",
-		Long: "Runs a sample Deployment of two pods and waits until its Service answers on every node. No registry has its image, " +
-			"which is why each node gets it from this computer: run the command again when hosts have joined.",
+		Example: "muster sample",
+		Long: "Run a sample Deployment with two pods, and wait until its Service answers on every node.\n\n" +
+			"The sample image is not in any registry, so muster uploads it from this computer to each node. Run the command again after you join new hosts.",
 		Args: cobra.NoArgs,
 		RunE: o.RunE(session.Changes, o.run),
 	}

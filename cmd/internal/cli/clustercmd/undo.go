@@ -25,11 +25,12 @@ func NewUndoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "undo",
 		Short:   "Undo the last change",
-		Example: "muster cluster undo --dry-run",
-		Long: "Restores the files, kernel parameters and objects that the last run has changed, and restarts services in turn as `muster apply` does. Runs directly " +
-			"before it that failed or were interrupted are undone with it. It prints what it will do, and asks.\n\n" +
-			"It changes nothing if one of them was changed after the run, or if the run cannot be undone, such as an upgrade or a join: it names the command for that.\n\n" +
-			"The inventory file is not changed: take the change out of it, or the next `muster apply` makes it again.",
+		Example: "muster undo --dry-run",
+		Long: "Undo the last run. muster restores the files, kernel parameters and objects that the run changed, and restarts services in turn as `muster apply` does. Failed " +
+			"or interrupted runs directly before the last run are undone too. muster first prints what it will do, and asks you to confirm.\n\n" +
+			"muster changes nothing if any of those files, parameters or objects has been modified since the run. Some runs, such as an " +
+			"upgrade or a join, cannot be undone this way: muster then prints the command to use instead.\n\n" +
+			"The inventory file is not edited. Revert the change there too, or the next `muster apply` applies it again.",
 		SuggestFor: []string{"revert"},
 		Args:       cobra.NoArgs,
 		RunE:       o.RunE(session.Changes, o.run),
@@ -51,7 +52,7 @@ func (o *undoOptions) run(ctx context.Context, c *session.Session, _ []string) e
 		fmt.Fprint(c.Out, render.Changes(steps, true, console.Columns(c.Out)))
 	})
 	if r.Done {
-		c.Say("Undone: %s changed something. %s is not changed: if it still has the change, take it out, or the next `muster apply` makes it again.", prose.Plural(r.Report.Changed, "step"), c.File)
+		c.Say("Undone: %s changed. %s was not edited: remove the change from it, or the next `muster apply` repeats the change.", prose.Plural(r.Report.Changed, "step"), c.File)
 	}
 	return err
 }

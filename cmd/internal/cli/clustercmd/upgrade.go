@@ -28,10 +28,13 @@ func NewUpgradeCommand() *cobra.Command {
 		Use:     "upgrade [VERSION]",
 		Short:   "Upgrade Kubernetes",
 		Example: "muster upgrade 1.37 --dry-run\nmuster upgrade 1.37.3 --yes",
-		Long: "Checks that the cluster can take VERSION, asks, writes it into the inventory file, and does what `muster apply` does: a backup, then the API servers, " +
-			"then the nodes in turn. Without VERSION it is the one in the file, and nothing is asked. `muster bundle versions` lists the versions; minor versions are upgraded one at a time.\n\n" +
-			"After a failure or an interruption, the same command continues. `muster rollback` returns to the version before, " +
-			"until `muster apply --accept-upgrade` switches to the APIs of the new one.",
+		Long: "Upgrade Kubernetes to VERSION. muster checks that the cluster can be upgraded, asks you to confirm, and writes " +
+			"VERSION into the inventory file. Then it proceeds as `muster apply` does: it creates a backup, upgrades the API " +
+			"servers, and upgrades the nodes in turn. Only a minor upgrade drains the nodes.\n\n" +
+			"VERSION defaults to the version in the inventory file. If the file already has the target version, muster does not ask you to " +
+			"confirm the upgrade. `muster bundle versions` lists the available versions. You cannot skip a minor version.\n\n" +
+			"If the command fails or is interrupted, run it again to resume. `muster rollback` can return to the previous " +
+			"version until you enable the new version's APIs with `muster apply --accept-upgrade`.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: o.RunE(session.Switches, o.run),
 	}
@@ -79,11 +82,13 @@ func NewRollbackCommand() *cobra.Command {
 		Use:     "rollback",
 		Short:   "Return to the previous version of Kubernetes",
 		Example: "muster rollback\nmuster rollback --to 1.36.8",
-		Long: "Returns all hosts to the version of Kubernetes before the last upgrade, in the reverse order: nodes, controllers, API servers. " +
-			"It also continues after an upgrade that has stopped in the middle. The inventory file is not changed: set the version there afterwards.\n\n" +
-			"Workers that cannot be reached are left out and named; the exit code is 6 then.\n\n" +
-			"A minor version can be undone until `muster apply --accept-upgrade`; after that it names the last backup from before, and the commands that restore it.\n\n" +
-			"etcd keeps its minor version. With --etcd, its members return to that of a former bundle, with their data, and Kubernetes stays as it is.",
+		Long: "Return all hosts to the Kubernetes version that they ran before the last upgrade. muster downgrades the nodes first, then the controllers, then the API servers. " +
+			"You can also roll back an upgrade that stopped partway. The inventory file is not edited, so set the previous version there afterwards.\n\n" +
+			"Unreachable workers are skipped and reported, and the exit code is then 6.\n\n" +
+			"You can roll back a minor upgrade until you run `muster apply --accept-upgrade`. After that, this command only " +
+			"prints the last backup from before the upgrade, and the commands that restore it.\n\n" +
+			"A Kubernetes rollback does not change etcd's minor version. With --etcd, muster instead downgrades the etcd members " +
+			"to the version in an earlier bundle, keeps their data, and leaves Kubernetes unchanged.",
 		Args: cobra.NoArgs,
 		RunE: o.RunE(session.Switches, o.run),
 	}
@@ -91,8 +96,8 @@ func NewRollbackCommand() *cobra.Command {
 	o.version.Drain = new(leave.Drain)
 	session.AddDrain(cmd, o.version.Drain)
 	o.AddYes(cmd)
-	cmd.Flags().StringVar(&o.version.To, "to", "", "`version` to return to; default: the one that the control planes still have")
-	cmd.Flags().StringVar(&o.etcd, "etcd", "", "return etcd instead, to the version in this former `bundle`")
+	cmd.Flags().StringVar(&o.version.To, "to", "", "`version` to return to (default: the previous version, which is still stored on the control planes)")
+	cmd.Flags().StringVar(&o.etcd, "etcd", "", "roll back etcd instead of Kubernetes, to the version in this earlier `bundle`")
 	cmd.MarkFlagsMutuallyExclusive("to", "etcd")
 	return cmd
 }

@@ -38,20 +38,22 @@ func newBenchNetworkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "network [FROM TO]",
 		Short:   "Measure throughput, latency and requests per second",
-		Example: "muster debug bench network w-1 w-2",
-		Long: "Measure how fast the network from one node to another is, by default between the first two workers: from host to host, from pod to pod on two nodes and on one, " +
-			"by a ClusterIP, by the name of a headless Service, and by a NodePort. The same node twice measures the paths within it.\n\n" +
-			"Throughput is that of one TCP connection. Latency is the time until one byte has returned: the median, and the 99th percentile. " +
-			"A request is a new connection of one of 16 clients, for one byte.\n\n" +
-			"Meanwhile the network and the CPUs of both nodes are fully used, so that other pods there are slower: for 36 seconds, which is 18 times --time. " +
-			"TCP ports 7 and 9 of the host TO are open. Test pods and test Services exist, as for `muster test connectivity`, and are deleted at the end, and after Ctrl-C.",
+		Example: "muster bench network w-1 w-2",
+		Long: "Measure network performance between two nodes, by default the first two workers. muster measures six paths: host to host, " +
+			"pod to pod across nodes, pod to pod on one node, through a ClusterIP, through the name of a headless Service, and " +
+			"through a NodePort. Name the same node twice to measure the paths within that node.\n\n" +
+			"Throughput is measured on one TCP connection. Latency is the round-trip time of one byte, shown as the median and the 99th percentile. " +
+			"Requests per second are measured with 16 clients, which open a new connection for each one-byte request.\n\n" +
+			"The measurement takes 18 times --time, or 36 seconds by default. It saturates the network and the CPUs of both nodes, which " +
+			"slows down their other pods, and it opens TCP ports 7 and 9 on the host TO. Like `muster test connectivity`, the command " +
+			"creates test pods and Services, and deletes them when it finishes or you press Ctrl-C.",
 		Args: cobra.MaximumNArgs(2),
 		RunE: o.RunE(session.Visits, o.run),
 	}
 	o.Add(cmd)
 	console.AddOutput(cmd, &o.Output)
 	addUnderlay(cmd, &o.underlay)
-	cmd.Flags().DurationVar(&o.each, "time", 2*time.Second, "how long each value of each path is measured")
+	cmd.Flags().DurationVar(&o.each, "time", 2*time.Second, "duration of each measurement on each path")
 	return cmd
 }
 

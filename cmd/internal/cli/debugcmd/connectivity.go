@@ -27,7 +27,7 @@ import (
 func NewTestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "test", Short: "Test the connections between all nodes and their pods",
-		Long: "Test what a cluster should be able to do. `muster status` is shorter, and about the hosts.",
+		Long: "Test the cluster's network in depth. For a quicker check of the hosts' health, use `muster status`.",
 	}
 	cmd.AddCommand(newTestConnectivityCommand())
 	return cmd
@@ -44,18 +44,19 @@ func newTestConnectivityCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "connectivity [HOST...]",
 		Short:   "Test connections between all nodes, and their MTU",
-		Example: "muster debug test connectivity",
-		Long: "Test the connections between all nodes, or between the named ones: from host to host and from pod to pod, the largest packet between pods, and from each node a Service, " +
-			"the NodePorts of the others and DNS, by IPv4 and IPv6. What fails is named with its likely cause and what to do.\n\n" +
-			fmt.Sprintf("In clusters of up to %d nodes all pairs are tested. In larger ones each node tries 20 others and is tried by 20; --peers changes that.\n\n", connectivity.EveryPair) +
-			"Each node has a test pod meanwhile, and namespace kube-system a test Service. Both are deleted at the end, and after Ctrl-C. " +
+		Example: "muster test connectivity",
+		Long: "Test the connections between all nodes, or between the named nodes, over IPv4 and IPv6. muster tests host-to-host " +
+			"and pod-to-pod traffic, and the MTU between pods. From each node it also tests a Service, DNS and the other nodes' " +
+			"NodePorts. Each failure is reported with its likely cause and a remedy.\n\n" +
+			fmt.Sprintf("In clusters of up to %d nodes, every pair is tested. In larger clusters, each node tests 20 others and is tested by 20; --peers changes that number.\n\n", connectivity.EveryPair) +
+			"muster creates a test pod on each node and a test Service in kube-system, and deletes them when it finishes or you press Ctrl-C. " +
 			"The exit code is 0 if every connection works and 1 if one does not.",
 		RunE: o.RunE(session.Visits, o.run),
 	}
 	o.Add(cmd)
 	console.AddOutput(cmd, &o.Output)
 	addUnderlay(cmd, &o.underlay)
-	cmd.Flags().IntVar(&o.peers, "peers", 0, "how many other nodes each one tries; 0 is all in small clusters, and 20 in large ones")
+	cmd.Flags().IntVar(&o.peers, "peers", 0, "number of other nodes that each node connects to; 0 means all in small clusters, and 20 in large ones")
 	return cmd
 }
 
@@ -81,7 +82,7 @@ func (o *testConnectivityOptions) run(ctx context.Context, c *session.Session, h
 }
 
 func addUnderlay(cmd *cobra.Command, underlay *bool) {
-	cmd.Flags().BoolVar(underlay, "underlay", false, "give the test pods addresses of network.underlay instead of flannel's")
+	cmd.Flags().BoolVar(underlay, "underlay", false, "assign the test pods addresses from network.underlay instead of from flannel")
 }
 
 // mostRows is how many nodes have rows of their own.

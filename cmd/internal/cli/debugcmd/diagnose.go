@@ -29,7 +29,7 @@ import (
 func NewDiagnoseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "diagnose", Short: "Find why a Service does not answer, or why objects are stuck",
-		Long: "Find the cause of what does not work in a cluster whose hosts are well. `muster status` is about the hosts.",
+		Long: "Find the cause of a problem in a cluster whose hosts are healthy. To check the hosts themselves, use `muster status`.",
 	}
 	cmd.AddCommand(newDiagnoseServiceCommand(), newDiagnoseStuckCommand())
 	return cmd
@@ -45,19 +45,20 @@ func newDiagnoseServiceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "service [NAMESPACE/]NAME [HOST...]",
 		Short:   "Find why a Service does not answer",
-		Example: "muster debug diagnose service web -n shop",
-		Long: "Follow the way from the name of a Service to the program behind it: DNS, the Service, its pods, their endpoints, network policies, the service proxy of each node, " +
-			"and real connections from all nodes, or the named ones, and from a pod on each. The first broken link is named with its evidence and what to do.\n\n" +
-			"If only some clients get no connection, --from tries it from one of these pods.\n\n" +
-			"Nothing is changed. Connections are closed at once; to UDP ports an empty datagram is sent. The exit code is 0 if no link is broken and 1 if one is; " +
-			"docs/troubleshooting-services.md explains the faults.",
+		Example: "muster diagnose service web -n shop",
+		Long: "Trace the path from a Service's name to the application behind it. muster checks DNS, the Service, its pods, their endpoints, " +
+			"network policies and each node's service proxy. It then opens real connections from all nodes, or the named nodes, and from " +
+			"a pod on each. The first check that fails is reported with evidence and a remedy.\n\n" +
+			"If only some client pods cannot connect, use --from to test from one of them.\n\n" +
+			"Nothing is changed. Test connections are closed immediately, and UDP ports receive an empty datagram. The exit code is 1 " +
+			"if a check fails, and 0 otherwise. `muster help troubleshooting-services` explains the faults.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: o.RunE(session.Visits, o.run),
 	}
 	o.Add(cmd)
 	addNamespace(cmd, &o.namespace)
 	console.AddOutput(cmd, &o.Output)
-	cmd.Flags().StringVar(&o.from, "from", "", "running `pod`, as NAMESPACE/NAME, from which connections are tried instead of a new one on each node")
+	cmd.Flags().StringVar(&o.from, "from", "", "connect from this running `pod` (NAMESPACE/NAME) instead of from a new pod on each node")
 	return cmd
 }
 
@@ -170,12 +171,12 @@ func newDiagnoseStuckCommand() *cobra.Command {
 	var o diagnoseStuckOptions
 	cmd := &cobra.Command{
 		Use:     "stuck [NAMESPACE]",
-		Short:   "Find what is not deleted or does not start, and why",
-		Example: "muster debug diagnose stuck -n shop",
-		Long: "Find objects that should have been deleted a minute ago or earlier: pods, volumes, namespaces, custom objects and others; pods that stay Pending; and APIs and webhooks " +
-			"without a program, which keep all namespaces from being deleted. Each is listed with its cause, and what to do without a loss. Where only a forced deletion is left, " +
-			"the text says what that loses.\n\n" +
-			"Nothing is changed. The exit code is 0 if nothing is stuck and 1 if something is; docs/troubleshooting-stuck.md explains the faults.",
+		Short:   "Find objects that are stuck Terminating or Pending, and why",
+		Example: "muster diagnose stuck -n shop",
+		Long: "Find pods, volumes, namespaces, custom resources and other objects whose deletion is at least a minute overdue. muster also finds pods " +
+			"that stay Pending, and APIs and webhooks that have no backend and so block the deletion of every namespace.\n\n" +
+			"Each object is listed with the cause and a remedy that loses no data. If a forced deletion is the only remedy, muster explains what you would lose.\n\n" +
+			"Nothing is changed. The exit code is 1 if anything is stuck, and 0 otherwise. `muster help troubleshooting-stuck` explains the faults.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: o.RunE(session.Visits, o.run),
 	}

@@ -30,9 +30,9 @@ func NewExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "explain FAULT|exit CODE",
 		Short:   "Explain a fault by its name, or a container's exit code",
-		Example: "muster debug explain exit 137\nmuster debug explain pods-apart",
-		Long: "Explain a fault or a check by the name that it has in the documents and with `-o json`, such as `muster explain pods-apart`, or what the exit code of a container means: " +
-			"`muster explain exit 137`. No host is contacted.",
+		Example: "muster explain exit 137\nmuster explain pods-apart",
+		Long: "Explain a fault or a check. Use the name that appears in the manual and in `-o json` output, as in `muster explain pods-apart`. " +
+			"You can also look up a container's exit code, as in `muster explain exit 137`. No host is contacted.",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: console.RunE(runExplain),
 	}
@@ -79,5 +79,5 @@ func explainFault(out io.Writer, name string) error {
 	if near := nearest.One(name, names); near != "" {
 		return fmt.Errorf("there is no fault %q; did you mean %s?", name, near)
 	}
-	return fmt.Errorf("there is no fault %q: docs/troubleshooting.md lists them", name)
+	return fmt.Errorf("there is no fault %q: `muster help troubleshooting` lists them", name)
 }

@@ -25,10 +25,11 @@ func NewNetnsCommand() *cobra.Command {
 	var o netnsOptions
 	cmd := &cobra.Command{
 		Use:     "netns [NAMESPACE/]POD -- PROGRAM [ARGUMENTS...]",
-		Short:   "Run a program of the host in the network of a pod",
-		Example: "muster debug netns web-1 -n shop -- ss -tnp",
-		Long: "Run a program of the pod's host in the network of the pod, as root: `muster netns shop/web-1 -- ss -tnp` lists its connections, also if its image has no programs. " +
-			"Only the network is the pod's: files and processes are those of the host. The program gets no input, and ends with this command.",
+		Short:   "Run a host program in a pod's network namespace",
+		Example: "muster netns web-1 -n shop -- ss -tnp",
+		Long: "Run a program from the pod's host in the pod's network namespace, as root. For example, `muster netns " +
+			"shop/web-1 -- ss -tnp` lists the pod's connections even if its image contains no tools.\n\n" +
+			"The program sees the pod's network, but the host's files and processes. It gets no standard input, and is stopped when muster exits.",
 		Args: cobra.MinimumNArgs(2),
 		RunE: o.RunE(session.Visits, o.run),
 	}
@@ -56,9 +57,10 @@ func NewCaptureCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "capture [NAMESPACE/]POD",
 		Short:   "Write the packets of a pod to standard output, for Wireshark",
-		Example: "muster debug capture shop/web-1 > web.pcap",
-		Long: "Write all packets that a pod sends and receives to standard output, in the format of pcap, until Ctrl-C: `muster capture shop/web-1 > web.pcap`, or " +
-			"`muster capture shop/web-1 | wireshark -k -i -` to follow them. The host needs no tcpdump. Packets contain what programs send, passwords included.",
+		Example: "muster capture shop/web-1 > web.pcap",
+		Long: "Capture all packets that a pod sends and receives, and write them to standard output in pcap format until you press Ctrl-C. Save them with " +
+			"`muster capture shop/web-1 > web.pcap`, or watch them live with `muster capture shop/web-1 | wireshark -k -i -`.\n\n" +
+			"The host does not need tcpdump. The capture contains everything that the applications send, including passwords.",
 		Args: cobra.ExactArgs(1),
 		RunE: o.RunE(session.Visits, o.run),
 	}

@@ -33,11 +33,13 @@ func NewSupportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "support [HOST...]",
 		Short:   "Collect logs and state in one file, without secrets",
-		Example: "muster debug support",
-		Long: "Write one file for those who help with a cluster: its state, objects and events, and the configuration, logs, routes and firewall rules of the named hosts. " +
-			"Without names these are all hosts, or in a large cluster the control planes and those that are not well, up to 20. " +
-			"The command also works if the API or hosts do not answer, and names what is missing.\n\n" +
-			"Private keys, tokens, passwords and the data of Secrets are replaced before anything is written. Addresses, host names and the names of objects are not: read the file before you publish it.",
+		Example: "muster support",
+		Long: "Collect diagnostic data in one archive for a support request. The archive contains the cluster's state, objects " +
+			"and events, and the configuration, logs, routes and firewall rules of the named hosts.\n\n" +
+			"By default all hosts are included. In a large cluster the default is the control planes and the unhealthy hosts, up to 20. " +
+			"If the API or some hosts are unreachable, muster collects the rest and reports what is missing.\n\n" +
+			"Private keys, tokens, passwords and the data of Secrets are redacted before anything is written. Addresses, host " +
+			"names and object names are not redacted, so review the archive before you publish it.",
 		RunE: o.RunE(session.Visits, o.run),
 	}
 	o.Add(cmd)

@@ -20,7 +20,7 @@ import (
 // NewEtcdCommand returns the command etcd.
 func NewEtcdCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "etcd", Short: "Show and maintain the members of etcd"}
-	whatIf := &cobra.Command{Use: "what-if", Short: "Show what a change would mean, and change nothing"}
+	whatIf := &cobra.Command{Use: "what-if", Short: "Preview how a change would affect etcd's quorum"}
 	whatIf.AddCommand(newEtcdWhatIfCommand())
 	console.AddGroup(cmd, console.Changing, newEtcdDefragCommand(), newRecoverCommand())
 	console.AddGroup(cmd, console.Reading, newEtcdMembersCommand(), backupcmd.NewBackupListCommand("snapshots"), whatIf)
@@ -78,12 +78,13 @@ func (o *etcdOptions) runWhatIf(ctx context.Context, c *session.Session, hosts [
 func newEtcdDefragCommand() *cobra.Command {
 	var o etcdOptions
 	cmd := &cobra.Command{
-		Use: "defrag", Short: "Return unused disk space, one member at a time", Args: cobra.NoArgs,
+		Use: "defrag", Short: "Defragment etcd to free disk space, one member at a time", Args: cobra.NoArgs,
 		Example: "muster etcd defrag",
-		Long:    "Returns unused disk space, one member at a time. If a database is near its quota, it also compacts the history, and disarms the alarm that blocks writes.",
-		RunE:    o.RunE(session.Reads, o.runDefrag),
+		Long: "Defragment the etcd members one at a time to free unused disk space. If a database is near its quota, " +
+			"muster also compacts the history and disarms the alarm that blocks writes.",
+		RunE: o.RunE(session.Reads, o.runDefrag),
 	}
-	cmd.Flags().BoolVar(&o.force, "force", false, "also members with little unused space")
+	cmd.Flags().BoolVar(&o.force, "force", false, "also defragment members that have little unused space")
 	return o.command(cmd)
 }
 

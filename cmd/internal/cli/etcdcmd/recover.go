@@ -19,9 +19,9 @@ func newRecoverCommand() *cobra.Command {
 		Use:     "recover HOST",
 		Short:   "Recover from a lost quorum with the data of one host",
 		Example: "muster etcd recover cp-1 --dry-run",
-		Long: "Makes the member of etcd on HOST a cluster of its own, with all its data, when so many other members were lost for good that there is no quorum. " +
-			"Writes that only the lost members had are lost. HOST keeps a copy of the old data. `muster replace` restores the other hosts afterwards.\n\n" +
-			"While another member answers, or could be started, nothing is changed: a quorum loses no data.",
+		Long: "Recover etcd after it has permanently lost quorum. muster restarts the etcd member on HOST as a single-member cluster with all its data. Writes that reached " +
+			"only the lost members are lost. HOST keeps a copy of its old data. Afterwards, use `muster replace` to replace the lost hosts.\n\n" +
+			"muster changes nothing while another member answers or could be started, because regaining quorum with that member would lose no data.",
 		Args: cobra.ExactArgs(1),
 		RunE: o.RunE(session.Changes, o.run),
 	}

@@ -35,11 +35,12 @@ func newFleetApplyCommand() *cobra.Command {
 	var o fleetApplyOptions
 	cmd := &cobra.Command{
 		Use: "apply [PATH...]", Short: "Change clusters to match their inventories, in waves",
-		Long: "Makes each cluster as its inventory says, as `muster apply` does it, in waves: with --waves canary,10%,50%,100% first the clusters with the label canary, or the smallest one; " +
-			"then a tenth of all, and so on. A wave begins if all clusters of the one before are healthy, and still are after the time of --settle. " +
-			"If a cluster fails, no other one begins.\n\n" +
-			"After a failure or an interruption, the same command continues: clusters that are as their inventories say are not changed again.\n\n" +
-			"Before it begins, it prints what changes, and asks once for all. Each cluster has its own log.",
+		Long: "Run `muster apply` on each cluster, in waves. With --waves canary,10%,50%,100%, the first wave has the clusters with the label canary or, if " +
+			"there are none, the smallest cluster. The next wave continues until 10% of all clusters are done, and so on.\n\n" +
+			"A wave starts only if all clusters in the previous wave are healthy, and are still healthy after the " +
+			"--settle period. If a cluster fails, muster starts on no further clusters.\n\n" +
+			"If the command fails or is interrupted, run it again to resume. Clusters that already match their inventories are not changed again.\n\n" +
+			"Before the first wave, muster prints the changes and asks you to confirm once for all clusters. Each cluster has its own log.",
 		Example: "muster fleet apply clusters/ --selector tier=edge\n" +
 			"muster fleet apply clusters/ --waves canary    # the others later\n" +
 			"muster fleet apply clusters/ --skip rome --yes",
@@ -50,10 +51,10 @@ func newFleetApplyCommand() *cobra.Command {
 	session.AddBundle(cmd, &o.bundle)
 	session.AddDrain(cmd, &o.goal.Drain)
 	session.AddIgnore(cmd, &o.goal.Ignore)
-	cmd.Flags().BoolVar(&o.goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
-	cmd.Flags().StringVar(&o.waves, "waves", "canary,10%,50%,100%", "`waves`, each with the share of all clusters that is changed at its end")
-	cmd.Flags().DurationVar(&o.settle, "settle", time.Minute, "how long the clusters of a wave have to be healthy before the next one")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&o.goal.AcceptUpgrade, "accept-upgrade", false, "enable the APIs of the new Kubernetes version; you cannot roll back afterwards")
+	cmd.Flags().StringVar(&o.waves, "waves", "canary,10%,50%,100%", "list of `waves`, each given as the share of all clusters that are done when it ends")
+	cmd.Flags().DurationVar(&o.settle, "settle", time.Minute, "how long a wave's clusters must stay healthy before the next wave starts")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }
 

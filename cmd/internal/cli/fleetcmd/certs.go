@@ -26,8 +26,9 @@ func newFleetCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "certs [PATH...]", Short: "Show which certificates expire first",
 		Example: "muster fleet certs clusters/",
-		Long: "Shows for each cluster the certificate and the CA that expire first, and how many should have been renewed by now. `muster certs status` lists all of a cluster.\n\n" +
-			"The exit code is 0 if all were renewed in time.",
+		Long: "Show which certificate and which CA expire first in each cluster, and how many certificates are overdue " +
+			"for renewal. `muster certs status` lists all certificates of one cluster.\n\n" +
+			"The exit code is 0 if no renewal is overdue.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

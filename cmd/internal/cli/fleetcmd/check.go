@@ -30,10 +30,11 @@ type fleetCheckOptions struct {
 func newFleetCheckCommand() *cobra.Command {
 	var o fleetCheckOptions
 	cmd := &cobra.Command{
-		Use: "check [PATH...]", Short: "Check the inventories, and that their hosts are fit",
+		Use: "check [PATH...]", Short: "Validate the inventories, and check their hosts",
 		Example: "muster fleet check clusters/",
-		Long: "Reports all faults of the inventories, and clusters that share a name or a machine. The hosts of all others are checked as `muster check` does it.\n\n" +
-			"The exit code is 2 if a host is not fit, and 3 if an inventory has faults.",
+		Long: "Validate all inventories, and report clusters that share a name or a machine. For the clusters " +
+			"without such errors, muster then checks the hosts as `muster check` does.\n\n" +
+			"The exit code is 2 if a host fails a check, and 3 if an inventory has errors.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

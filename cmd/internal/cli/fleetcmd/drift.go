@@ -30,9 +30,9 @@ type fleetDriftOptions struct {
 func newFleetDriftCommand() *cobra.Command {
 	var o fleetDriftOptions
 	cmd := &cobra.Command{
-		Use: "drift [PATH...]", Short: "Compare the clusters with their inventories, for a timer",
+		Use: "drift [PATH...]", Short: "Report drift in each cluster; suited to scheduled runs",
 		Example: "muster fleet drift clusters/ --metrics muster.prom",
-		Long:    "Runs `muster drift` for each cluster. " + statuscmd.DriftCodes,
+		Long:    "Run `muster drift` for each cluster.\n\n" + statuscmd.DriftCodes,
 		RunE:    console.RunE(o.run),
 	}
 	o.add(cmd)

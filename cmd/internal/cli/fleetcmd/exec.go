@@ -38,10 +38,11 @@ func newFleetExecCommand() *cobra.Command {
 	var o fleetExecOptions
 	cmd := &cobra.Command{
 		Use: "exec [PATH...] -- COMMAND...", Short: "Run a command on the hosts of clusters",
-		Long: "Runs a command as root on all hosts of the clusters, or on some, at the same time. Each line of its output begins with the cluster and the host.\n\n" +
-			"Nodes are not drained, and nothing waits for a cluster to be healthy: `muster rolling` does that for a command that disturbs pods.\n\n" +
-			"Other users of a host can see its command lines. With --stdin the command reads the input of muster, which they cannot see.\n\n" +
-			"The exit code is 5 if the command has failed on a host.",
+		Long: "Run a command as root on all hosts of the clusters, or on selected hosts, in parallel. Each " +
+			"output line starts with the names of the cluster and the host.\n\n" +
+			"muster does not drain nodes or wait for a cluster to be healthy. For a command that disrupts pods, use `muster rolling` instead.\n\n" +
+			"Other users on a host can see the command line. To pass a secret, use --stdin, which forwards muster's standard input to the command.\n\n" +
+			"The exit code is 5 if the command fails on any host.",
 		Example: "muster fleet exec clusters/ --role control-plane -- df -h /var/lib/etcd\n" +
 			"muster fleet exec clusters/ --stdin -- sh -c 'cat > /etc/token' < token",
 		SuggestFor: []string{"run", "ssh"},

@@ -28,9 +28,10 @@ import (
 func NewFleetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fleet", Short: "Check and change several clusters, in waves",
-		Long: "Commands for several clusters. PATH is an inventory file, a directory of them, or a pattern such as 'clusters/*/muster.yaml'; " +
-			"there may be several, and without any it is the current directory, or $MUSTER_INVENTORY if that has no inventory.\n\n" +
-			"`labels: {site: berlin}` in an inventory file labels the cluster, and `--selector site=berlin` selects it.",
+		Long: "Check and change several clusters at once.\n\n" +
+			"Each PATH is an inventory file, a directory of inventory files, or a pattern such as 'clusters/*/muster.yaml'. The " +
+			"default is the current directory or, if that directory has no inventory, $MUSTER_INVENTORY.\n\n" +
+			"To label a cluster, add `labels: {site: berlin}` to its inventory file. `--selector site=berlin` then selects that cluster.",
 	}
 	console.AddGroup(cmd, console.Changing, newFleetApplyCommand(), newFleetExecCommand())
 	console.AddGroup(cmd, console.Reading, newFleetStatusCommand(), newFleetCheckCommand(), newFleetPlanCommand(), newFleetDriftCommand(), newFleetCertsCommand(), newFleetVulnerabilitiesCommand())
@@ -54,9 +55,9 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 
 // addChoice adds the flags that choose clusters and connect to them.
 func (f *fleetFlags) addChoice(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "the same as `PATH`")
+	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "inventory to use, like a `PATH` argument")
 	cmd.Flags().StringVarP(&f.selector, "selector", "l", "", "only clusters with these `labels`, written as for kubectl: site=berlin,tier!=edge")
-	cmd.Flags().StringSliceVar(&f.skip, "skip", nil, "leave out these `clusters`, by their names or files")
+	cmd.Flags().StringSliceVar(&f.skip, "skip", nil, "skip these `clusters`, given by name or by inventory file")
 	cmd.Flags().IntVar(&f.parallel, "parallel", 8, "`number` of clusters at a time")
 	session.AddConnection(cmd)
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {

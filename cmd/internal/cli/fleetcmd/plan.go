@@ -33,8 +33,8 @@ func newFleetPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan [PATH...]", Short: "Print how much apply would change, and change nothing",
 		Example: "muster fleet plan clusters/",
-		Long: "Prints for each cluster how many steps `muster fleet apply` would change, on how many hosts it restarts services, and how many nodes it drains before. " +
-			"`muster plan` lists the steps for one cluster.",
+		Long: "Show what `muster fleet apply` would do in each cluster: the number of steps with changes, of hosts that " +
+			"restart services, and of nodes to drain. `muster plan` lists the steps for one cluster.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

@@ -29,9 +29,9 @@ func newFleetStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [PATH...]", Short: "Show which clusters are healthy",
 		Example: "muster fleet status clusters/ -l site=berlin",
-		Long: "Shows for each cluster what `muster status` finds out: whether it is healthy, how many of its hosts are, whether it would survive the loss of a control plane now, " +
-			"and how old its newest backup is.\n\n" +
-			"The exit code is 0 if all are healthy.",
+		Long: "Show a summary of `muster status` for each cluster: whether the cluster is healthy, how many hosts are healthy, " +
+			"whether it would survive the loss of a control plane now, and how old its newest backup is.\n\n" +
+			"The exit code is 0 if all clusters are healthy.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

@@ -29,14 +29,16 @@ func NewUICommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ui [PATH...]", Short: "Show clusters in a browser",
 		Example: "muster ui\nmuster ui clusters/ --port 8080",
-		Long: "Serves pages about clusters on the loopback address until Ctrl-C: hosts, services, certificates, etcd, backups, releases, workloads, events, logs, " +
-			"a shell in a pod, and past runs. PATH is as for `muster fleet`; the default is $MUSTER_INVENTORY, or the current directory.\n\n" +
-			"Open the link that it prints. A link works once; the next one is printed then. docs/ui.md has more.",
+		Long: "Serve a web interface on the loopback address until you press Ctrl-C. It shows each cluster's hosts, services, certificates, " +
+			"etcd, backups, releases, workloads, events, logs and past runs, and can open a shell in a pod.\n\n" +
+			"PATH selects inventories as it does for `muster fleet`. The default is $MUSTER_INVENTORY, or the current directory.\n\n" +
+			"Open the link that muster prints. Each link works only once, and muster prints a new link " +
+			"when you have used it. See `muster help ui-guide` for details.",
 		RunE: console.RunE(o.run),
 	}
 	o.addChoice(cmd)
 	session.AddBundle(cmd, &o.bundle)
-	cmd.Flags().Uint16Var(&o.port, "port", 0, "`number` of the port on 127.0.0.1; without it, any free one")
+	cmd.Flags().Uint16Var(&o.port, "port", 0, "port `number` to listen on at 127.0.0.1 (default: any free port)")
 	return cmd
 }
 

@@ -31,9 +31,9 @@ func newFleetVulnerabilitiesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [PATH...]", Short: "Show which clusters have known vulnerabilities",
 		Example: "muster fleet vulnerabilities clusters/",
-		Long: "Shows for each cluster how many known vulnerabilities its installed programs have, and how many of them `muster apply` removes with the present bundle. " +
-			"`muster vulnerabilities` describes those of a cluster.\n\n" +
-			"The exit code is 0 if there are none, and all hosts have listed their programs.",
+		Long: "Show how many known vulnerabilities the installed programs of each cluster have, and how many of them `muster apply` " +
+			"would fix with the current bundle. `muster vulnerabilities` shows the details for one cluster.\n\n" +
+			"The exit code is 0 if every host reported its programs and no vulnerability was found.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

@@ -77,15 +77,15 @@ func newInventoryShowCommand() *cobra.Command {
 	var o inventoryShowOptions
 	cmd := &cobra.Command{
 		Use:     "show",
-		Short:   "Print the inventory, with defaults and base file written out",
+		Short:   "Print the inventory, merged with its defaults and base file",
 		Example: "muster inventory show --origins",
-		Long:    "Prints the inventory as muster reads it. If it has a base file, each value has a comment with the file and line that it is from.",
+		Long:    "Print the inventory as muster reads it. If the inventory has a base file, a comment on each value shows the file and line that set it.",
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(o.run),
 	}
 	o.AddFile(cmd)
 	o.set = cmd.Flags()
-	o.set.BoolVar(&o.origins, "origins", false, "print where each value is from; usual with a base file")
+	o.set.BoolVar(&o.origins, "origins", false, "show the file and line that set each value (on by default if there is a base file)")
 	return cmd
 }
 

@@ -34,17 +34,18 @@ func newInventoryNewCommand() *cobra.Command {
 	var o inventoryNewOptions
 	cmd := &cobra.Command{
 		Use:   "new [USER@]HOST[:PORT]...",
-		Short: "Write a first inventory file for machines, with comments",
-		Long: "Connects to the machines over SSH, reads what they are, and writes an inventory file for them. With three machines or more, the first three get the " +
-			"control plane.\n\nHost keys are confirmed as with `muster ssh-setup`, which also installs your key where only a password works. Nothing else is changed on the machines.",
+		Short: "Create a commented inventory file for your machines",
+		Long: "Inspect the machines over SSH, and write an inventory file for them. With three or more machines, the first three become control planes.\n\n" +
+			"As with `muster ssh-setup`, you confirm unknown host keys, and muster installs your SSH key on " +
+			"machines that accept only a password. Nothing else is changed on the machines.",
 		Example: "muster inventory new root@10.0.0.11 root@10.0.0.12 root@10.0.0.13",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    console.RunE(o.run),
 	}
 	addNewFile(cmd, &o.file)
 	cmd.Flags().StringVar(&o.cluster, "cluster", "demo", "name of the cluster")
-	cmd.Flags().StringVar(&o.key, "key", "", "private key for SSH; default: as OpenSSH decides")
-	cmd.Flags().StringVar(&o.bastion, "bastion", "", "[user@]host[:port] of a hop before the machines")
+	cmd.Flags().StringVar(&o.key, "key", "", "private key for SSH (default: the keys that OpenSSH would use)")
+	cmd.Flags().StringVar(&o.bastion, "bastion", "", "SSH jump host for the machines, as [user@]host[:port]")
 	session.AddConnection(cmd)
 	return cmd
 }
@@ -141,9 +142,10 @@ func newInventoryImportCommand() *cobra.Command {
 	var o inventoryImportOptions
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
-		Short: "Write a file from those of other installers, Terraform or Vagrant",
-		Long: "Reads " + importer.Formats + ". A directory stands for an inventory of kubespray, with its group_vars and host_vars. Several files are joined; - is the standard input.\n\n" +
-			"What the inventory cannot have is listed, here and in comments at the end of the file.",
+		Short: "Import hosts from another installer, Terraform or Vagrant",
+		Long: "Write an inventory file from the files of another tool. FILE can be " + importer.Formats + ".\n\n" +
+			"A directory is read as a kubespray inventory, with its group_vars and host_vars. Several files are merged, and - means standard input.\n\n" +
+			"Settings that cannot be imported are listed in the output, and in comments at the end of the new file.",
 		Example: "muster inventory import kubespray/inventory/berlin\nkubectl get nodes -o yaml > nodes.yaml\nmuster inventory import kubeadm.yaml nodes.yaml\n" +
 			"vagrant ssh-config | muster inventory import -",
 		Args: cobra.MinimumNArgs(1),

@@ -15,7 +15,8 @@ func newInventorySchemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON schema of inventory files, for editors",
-		Long: "Prints a JSON schema, with which editors complete and check inventory files. Write it to a file, and name that in the first line of the inventory:\n\n" +
+		Long: "Print a JSON schema that editors use to complete and validate inventory files. Save the schema to " +
+			"a file, and refer to that file in the first line of the inventory:\n\n" +
 			"# yaml-language-server: $schema=muster.schema.json",
 		Example: "muster inventory schema > muster.schema.json",
 		Args:    cobra.NoArgs,

@@ -31,10 +31,10 @@ func NewSSHSetupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ssh-setup [HOST...]",
 		Short:   "Install your SSH key on hosts, with a password",
-		Example: "muster cluster ssh-setup",
-		Long: "Shows the keys of hosts that known_hosts does not have and writes them there once you have confirmed them. Asks for a password, once\n" +
-			"for all hosts that have none of your keys, and installs your public key there; makes a key if you have none. Then it tries the key.\n" +
-			"Hosts that let your key in already are left as they are.",
+		Example: "muster ssh-setup",
+		Long: "Set up SSH key authentication on the hosts. muster shows any host keys that are not in known_hosts, and adds them after you confirm.\n\n" +
+			"For the hosts that accept none of your keys, muster asks once for a password, installs your public key and tests the login. " +
+			"If you have no SSH key, muster creates one. Hosts that already accept your key are not changed.",
 		RunE: console.RunE(o.run),
 	}
 	o.AddFile(cmd)

@@ -32,7 +32,7 @@ const labName = "demo"
 func NewLabCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lab",
-		Short: "Make virtual machines on this computer to try muster on",
+		Short: "Create virtual machines on this computer to try muster",
 	}
 	name := cmd.PersistentFlags().String("name", labName, "the lab's `name`")
 	cmd.AddCommand(
@@ -58,7 +58,7 @@ func newLabUpCommand(name *string) *cobra.Command {
 	o := labUpOptions{name: name}
 	cmd := &cobra.Command{
 		Use:     "up",
-		Short:   "Make and start the lab's machines, or those that are missing",
+		Short:   "Create any missing lab machines, and start the lab",
 		Example: "muster lab up --control-planes 3 --workers 1",
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(o.run),
@@ -66,14 +66,14 @@ func newLabUpCommand(name *string) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.controlPlanes, "control-planes", 1, "`number` of control planes, each with etcd")
 	f.IntVar(&o.workers, "workers", 2, "`number` of workers")
-	f.IntVar(&o.spares, "spares", 0, "`number` of further workers that are left out of the inventory")
-	f.StringVar(&o.memory, "memory", "2G", "memory of each machine, as in 1536M or 2G; only what is used is taken")
-	f.StringVar(&o.kubernetes, "kubernetes", "", "`version` of Kubernetes in the inventory (default that of the existing lab, or the newest)")
-	f.BoolVar(&o.dualStack, "dual-stack", false, "an inventory with IPv4 and IPv6 (machines have both anyway)")
-	f.StringSliceVar(&o.systems, "system", nil, "`systems` of the machines, one for all or one for each: "+strings.Join(lab.Systems(), ", "))
-	f.BoolVar(&o.sourceCheck, "source-check", false, "a network that drops foreign source addresses, as clouds do")
+	f.IntVar(&o.spares, "spares", 0, "`number` of spare workers, which are not added to the inventory")
+	f.StringVar(&o.memory, "memory", "2G", "memory of each machine, such as 1536M or 2G; allocated only as it is used")
+	f.StringVar(&o.kubernetes, "kubernetes", "", "`version` of Kubernetes in the inventory (default: the existing lab's version, or the newest)")
+	f.BoolVar(&o.dualStack, "dual-stack", false, "write a dual-stack inventory (the machines always have both IPv4 and IPv6)")
+	f.StringSliceVar(&o.systems, "system", nil, "operating `systems`, either one for all machines or one per machine: "+strings.Join(lab.Systems(), ", "))
+	f.BoolVar(&o.sourceCheck, "source-check", false, "drop packets whose source address is not the machine's own, as cloud networks do")
 	f.BoolVar(&o.smallKernel, "small-kernel", false, "without KVM, compile only the part of the kernel that a default cluster needs")
-	f.BoolVar(&o.bare, "bare", false, "machines alone, no inventory")
+	f.BoolVar(&o.bare, "bare", false, "create only the machines, without an inventory")
 	return cmd
 }
 
@@ -136,7 +136,7 @@ func newLabDownCommand(name *string) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(o.run),
 	}
-	cmd.Flags().BoolVar(&o.all, "all", false, "every lab of this user, whatever --name says")
+	cmd.Flags().BoolVar(&o.all, "all", false, "remove all of your labs, regardless of --name")
 	return cmd
 }
 
@@ -320,13 +320,13 @@ type labVerb struct {
 
 func labVerbs() []labVerb {
 	return []labVerb{
-		{"start", "Start a machine and wait for its SSH", "started", (*lab.Lab).Start},
+		{"start", "Start a machine, and wait until SSH answers", "started", (*lab.Lab).Start},
 		{"stop", "Shut a machine down", "stopped", (*lab.Lab).Stop},
-		{"kill", "Take a machine's power away", "killed", (*lab.Lab).Kill},
-		{"erase", "Take a machine's power away, and its disk's content", "without power and data", (*lab.Lab).Erase},
-		{"reboot", "Restart a machine from inside and wait for its SSH", "rebooted", (*lab.Lab).Reboot},
+		{"kill", "Cut a machine's power", "killed", (*lab.Lab).Kill},
+		{"erase", "Cut a machine's power, and erase its disk", "without power and data", (*lab.Lab).Erase},
+		{"reboot", "Reboot a machine cleanly, and wait until SSH answers", "rebooted", (*lab.Lab).Reboot},
 		{"pause", "Freeze a machine", "paused", (*lab.Lab).Pause},
-		{"resume", "Let a paused machine go on", "resumed", (*lab.Lab).Resume},
+		{"resume", "Resume a paused machine", "resumed", (*lab.Lab).Resume},
 		{"cut", "Pull a machine's network cable", "cut off", (*lab.Lab).Cut},
 		{"mend", "Put a machine's network cable back", "connected", (*lab.Lab).Mend},
 	}
@@ -369,7 +369,7 @@ func (o *labVerbOptions) run(ctx context.Context, s console.Streams, args []stri
 func newLabPackagesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "packages",
-		Short:   "Print the Debian packages that a lab is built with",
+		Short:   "Print the Debian packages needed to build a lab",
 		Example: "muster lab packages",
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(runLabPackages),

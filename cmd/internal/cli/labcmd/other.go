@@ -15,7 +15,7 @@ import (
 func NewLabCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                "lab",
-		Short:              "Make virtual machines on this computer (Linux only)",
+		Short:              "Create virtual machines on this computer (Linux only)",
 		DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
 			return errors.New("muster lab works on Linux only: run it there, or use other machines that you can reach over SSH")

@@ -25,7 +25,7 @@ type Flags struct {
 
 // AddFile adds the one flag of commands that contact no host.
 func (f *Flags) AddFile(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&f.File, "file", "f", inventoryfile.Default(), "inventory file; $MUSTER_INVENTORY names another default")
+	cmd.Flags().StringVarP(&f.File, "file", "f", inventoryfile.Default(), "inventory file; $MUSTER_INVENTORY overrides the default")
 }
 
 // Add adds the flags of all commands that contact hosts.
@@ -51,7 +51,7 @@ func (f *Flags) AddLoss(cmd *cobra.Command) {
 
 // AddYes adds --yes.
 func (f *Flags) AddYes(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.Yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&f.Yes, "yes", false, "do not ask for confirmation")
 }
 
 // AddDryRun adds --dry-run.
@@ -61,40 +61,40 @@ func (f *Flags) AddDryRun(cmd *cobra.Command) {
 
 // AddIgnore adds --ignore.
 func AddIgnore(cmd *cobra.Command, checks *[]string) {
-	cmd.Flags().StringSliceVar(checks, "ignore", nil, "checks whose errors only warn")
+	cmd.Flags().StringSliceVar(checks, "ignore", nil, "checks whose errors are treated as warnings")
 }
 
 // AddBundle adds --bundle.
 func AddBundle(cmd *cobra.Command, dir *string) {
-	cmd.Flags().StringVar(dir, "bundle", "", "bundle: a directory, or a file; $MUSTER_BUNDLE names another default")
+	cmd.Flags().StringVar(dir, "bundle", "", "bundle directory or file; $MUSTER_BUNDLE overrides the default")
 }
 
 // AddDrain adds the flags of a command that evicts pods.
 func AddDrain(cmd *cobra.Command, drain *leave.Drain) {
-	cmd.Flags().DurationVar(&drain.Timeout, "timeout", cluster.DefaultDrainTimeout, "how long pods may take to leave a host")
-	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "evict pods with emptyDir volumes, too, and remove hosts with volumes of local-path: the data is lost")
-	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "evict pods that no controller starts elsewhere, too")
+	cmd.Flags().DurationVar(&drain.Timeout, "timeout", cluster.DefaultDrainTimeout, "how long to wait for a node to drain")
+	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "also evict pods with emptyDir volumes, and remove hosts with local-path volumes; their data is lost")
+	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "also evict pods that have no controller to recreate them")
 }
 
 // AddConverge adds the flags that change what apply does.
 func AddConverge(cmd *cobra.Command, goal *cluster.Converge) {
 	AddDrain(cmd, &goal.Drain)
-	cmd.Flags().BoolVar(&goal.AcceptUpgrade, "accept-upgrade", false, "use the APIs of the new version of Kubernetes, after which a rollback to the one before is impossible")
-	cmd.Flags().StringSliceVar(&goal.DeleteData, "delete-data", nil, "delete the data of these `add-ons`, which are switched off")
-	cmd.Flags().BoolVar(&goal.DeleteBackups, "delete-backups", false, "allow an outdated inventory to keep fewer backups")
-	cmd.Flags().BoolVar(&goal.StartStopped, "start-stopped", false, "start a cluster that a switchover has stopped at this site; it must not run at the other one")
+	cmd.Flags().BoolVar(&goal.AcceptUpgrade, "accept-upgrade", false, "enable the APIs of the new Kubernetes version; you cannot roll back afterwards")
+	cmd.Flags().StringSliceVar(&goal.DeleteData, "delete-data", nil, "delete the data of these disabled `add-ons`")
+	cmd.Flags().BoolVar(&goal.DeleteBackups, "delete-backups", false, "apply an outdated inventory even if its lower backup.keep deletes backups")
+	cmd.Flags().BoolVar(&goal.StartStopped, "start-stopped", false, "start a cluster that a switchover stopped at this site; it must not be running at the other site")
 }
 
 // AddKubeconfig adds the flags that choose an entry of a kubeconfig.
 func AddKubeconfig(cmd *cobra.Command, k *cluster.Kubeconfig) {
-	cmd.Flags().StringVar(&k.Path, "kubeconfig", "", "file to add the cluster to (default: as kubectl has it)")
-	cmd.Flags().StringVar(&k.Context, "context", "", "name of the context (default: the cluster's)")
-	cmd.Flags().BoolVar(&k.Use, "use", false, "make it the current context")
+	cmd.Flags().StringVar(&k.Path, "kubeconfig", "", "kubeconfig file to add the cluster to (default: the file that kubectl uses)")
+	cmd.Flags().StringVar(&k.Context, "context", "", "name of the context (default: the cluster's name)")
+	cmd.Flags().BoolVar(&k.Use, "use", false, "switch the current context to this cluster")
 }
 
 // AddKeys adds --key.
 func AddKeys(cmd *cobra.Command, keys *[]string) {
-	cmd.Flags().StringSliceVar(keys, "key", nil, "private keys that may open the backup (default: muster's own, then ~/.ssh/id_ed25519 and id_rsa)")
+	cmd.Flags().StringSliceVar(keys, "key", nil, "private keys to decrypt the backup with (default: muster's own key, then ~/.ssh/id_ed25519 and id_rsa)")
 }
 
 // ReadKeys reads the named private keys. Without names it returns the default ones, which need not exist.

@@ -34,17 +34,17 @@ func NewCheckCommand() *cobra.Command {
 		Use:     "check [HOST...]",
 		Short:   "Check that the hosts meet the requirements",
 		Example: "muster check\nmuster check w-3 --ignore swap",
-		Long: "Asks every host of the inventory, or the named ones, and judges it by every check, all\n" +
-			"in one report; then has the hosts try to reach each other. Nothing is changed on the\n" +
-			"hosts but that the program muster-node is uploaded to them. With --fix, what other\n" +
-			"clusters left there is put aside; `muster reset` puts it back.",
+		Long: "Run all preflight checks on every host in the inventory, or on the named hosts, and print one report. muster also tests that the hosts " +
+			"can reach each other. Without --fix, the only change to the hosts is the upload of the muster-node program.\n\n" +
+			"With --fix, muster moves aside files that other clusters left on the hosts, and deletes " +
+			"leftover pod network devices. `muster reset` restores the files.",
 		RunE: console.RunE(o.run),
 	}
 	o.Add(cmd)
 	session.AddIgnore(cmd, &o.Ignore)
 	console.AddOutput(cmd, &o.Output)
 	cmd.Flags().BoolVar(&o.list, "list", false, "list the checks without contacting hosts")
-	cmd.Flags().BoolVar(&o.fix, "fix", false, "put aside what other clusters left on the hosts")
+	cmd.Flags().BoolVar(&o.fix, "fix", false, "move aside files that other clusters left on the hosts, and delete their pod network devices")
 	return cmd
 }
 

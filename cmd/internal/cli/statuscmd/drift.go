@@ -27,7 +27,7 @@ import (
 )
 
 // DriftCodes is the help about exit codes.
-const DriftCodes = "The exit code is 7 if there is drift, 6 if none was found but not all could be checked, and 4 if no host answers."
+const DriftCodes = "The exit code is 7 if there is drift, 6 if no drift was found but the check was incomplete, and 4 if no host answers."
 
 // AddMetrics adds --metrics.
 func AddMetrics(cmd *cobra.Command, path *string) {
@@ -43,9 +43,9 @@ type driftOptions struct {
 func NewDriftCommand() *cobra.Command {
 	var o driftOptions
 	cmd := &cobra.Command{
-		Use: "drift", Short: "Report differences from the inventory, for a timer",
+		Use: "drift", Short: "Report drift from the inventory; suited to scheduled runs",
 		Example: "muster drift --metrics muster.prom",
-		Long:    "Compares all hosts with the inventory, as `muster plan` does, and changes none of them. " + DriftCodes,
+		Long:    "Compare all hosts with the inventory, as `muster plan` does, without changing them.\n\n" + DriftCodes,
 		Args:    cobra.NoArgs,
 		RunE:    o.RunE(session.Visits, o.run),
 	}

@@ -35,10 +35,11 @@ func NewHistoryCommand() *cobra.Command {
 	var o historyOptions
 	cmd := &cobra.Command{
 		Use:     "history [RUN]",
-		Short:   "List who changed the cluster when, or show what one run did",
+		Short:   "List past changes to the cluster, or show what one run did",
 		Example: "muster history\nmuster history last",
-		Long: "Lists the runs that have changed the cluster, newest first, from the records on all hosts. With the ID of a run, or `last`, it shows " +
-			"what that run changed on each host. Times are in UTC.\n\nHosts that do not answer are named; the exit code is 6 then, or 4 if none answers.",
+		Long: "List the runs that changed the cluster, newest first, from the records on all hosts. Pass a run's ID, " +
+			"or `last`, to see what that run changed on each host. Times are in UTC.\n\n" +
+			"Unreachable hosts are reported. The exit code is 6 if some hosts are unreachable, and 4 if all are.",
 		SuggestFor: []string{"audit", "log", "runs"},
 		Args:       cobra.MaximumNArgs(1),
 		RunE:       o.RunE(session.Browses, o.run),

@@ -30,9 +30,11 @@ func NewPortsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ports [HOST]",
 		Short:   "List the ports that firewalls have to leave open",
-		Example: "muster cluster ports\nmuster cluster ports w-1 -o ufw",
-		Long: "List the ports that firewalls have to leave open, from which hosts to which, by the inventory. No host is contacted; `muster check` tries the ports.\n\n" +
-			"The formats nftables, firewalld and ufw are rules for the firewall of one HOST: lines for the chains of nft, and scripts for the other two. `muster init` adds the rules to ufw and firewalld by itself.",
+		Example: "muster ports\nmuster ports w-1 -o ufw",
+		Long: "List the ports that firewalls must leave open, with their source and destination hosts. The list is derived from the " +
+			"inventory, and no host is contacted. `muster check` tests whether the ports are open.\n\n" +
+			"The output formats nftables, firewalld and ufw print firewall rules for one HOST. For nftables these are lines to add to your chains, " +
+			"and for firewalld and ufw they are scripts. `muster init` adds the rules to ufw and firewalld automatically.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: console.RunE(o.run),
 	}

@@ -30,11 +30,10 @@ func NewVulnerabilitiesCommand() *cobra.Command {
 	var o vulnerabilitiesOptions
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed programs",
-		Example: "muster cluster vulnerabilities",
-		Long: "List the known vulnerabilities of the programs that are installed on hosts and of the modules that these\n" +
-			"consist of, with the version that fixes each one, and what to do. They come from the Go vulnerability\n" +
-			"database. A program need not call the vulnerable function of a module.\n" +
-			"The exit code is 0 if there are none and 1 if there are some; docs/versions.md has more.",
+		Example: "muster vulnerabilities",
+		Long: "List the known vulnerabilities in the programs installed on the hosts and in their Go modules, each with the fixed version and a remedy. The data comes " +
+			"from the Go vulnerability database. A module's vulnerability is listed even if the program never calls the affected function.\n\n" +
+			"The exit code is 1 if any vulnerability is found, and 0 otherwise. See `muster help versions` for details.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
