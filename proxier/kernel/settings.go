@@ -19,7 +19,7 @@ import (
 // Settings are optional sysctls beside those that the data plane needs. A zero
 // value changes nothing. Times are rounded down to seconds.
 type Settings struct {
-	ConntrackMax         int           // maximum number of entries; the hash table grows with it
+	ConntrackMax         int           // maximum number of entries, unless the host allows more; the hash table grows with it
 	ConntrackEstablished time.Duration // idle TCP connections
 	ConntrackCloseWait   time.Duration
 	ConntrackUDP         time.Duration // flows without a reply
@@ -57,8 +57,8 @@ func (s Settings) list() []sysctl {
 	if s.ConntrackMax > 0 {
 		// The same size as with kube-proxy: chains of four entries.
 		list = append(list, sysctl{name: "net/netfilter/nf_conntrack_buckets", value: strconv.Itoa(s.ConntrackMax / 4), atLeast: true})
+		list = append(list, sysctl{name: "net/netfilter/nf_conntrack_max", value: strconv.Itoa(s.ConntrackMax), atLeast: true})
 	}
-	number("net/netfilter/nf_conntrack_max", int64(s.ConntrackMax))
 	seconds("net/netfilter/nf_conntrack_tcp_timeout_established", s.ConntrackEstablished)
 	seconds("net/netfilter/nf_conntrack_tcp_timeout_close_wait", s.ConntrackCloseWait)
 	seconds("net/netfilter/nf_conntrack_udp_timeout", s.ConntrackUDP)

@@ -183,3 +183,12 @@ func values(s sysctls) string {
 	}
 	return strings.Join(all, " ")
 }
+
+func TestConntrackTableIsNotShrunk(t *testing.T) {
+	const limit = "net/netfilter/nf_conntrack_max"
+	s := proc(t, map[string]string{limit: "1000000", "net/netfilter/nf_conntrack_buckets": "262144"})
+	err := s.set(Settings{ConntrackMax: 131072}.list())
+	if got, _ := s.read(limit); err != nil || got != "1000000" {
+		t.Errorf("the limit is %s: %v", got, err)
+	}
+}
