@@ -179,6 +179,10 @@ func (c KubeletConfig) Render() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The kubelet drops all default thresholds if any is set. An empty map still switches eviction off.
+	if thresholds, _ := c.Fields["evictionHard"].(map[string]any); len(thresholds) > 0 {
+		text = append(text, "mergeDefaultEvictionSettings: true\n"...)
+	}
 	return withFields(text, c.Fields)
 }
 
