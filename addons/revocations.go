@@ -3,12 +3,16 @@
 package addons
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/revocations"
 	"github.com/muster-project/muster/pki"
 )
 
@@ -58,4 +62,33 @@ func Revocations(configMap []byte) ([]pki.Revocation, error) {
 		all = append(all, pki.Revocation{Node: node, Until: r.Until, Certificates: r.Certificates})
 	}
 	return all, nil
+}
+
+// ListRevocations returns the last departure of each machine, by name of node. Unless node is empty, it reads only the
+// ConfigMaps that can have that node. get returns a path of the API.
+func ListRevocations(node string, get func(path string) ([]byte, error)) ([]pki.Revocation, error) {
+	// A list is empty if there is no such ConfigMap, so an error always means that the answer is not known.
+	path := kube.In(kube.ConfigMaps, RevocationsNamespace)
+	first, err := kube.List[json.RawMessage](get, kube.Where(path, "metadata.name="+RevocationsName))
+	if err != nil || len(first) == 0 {
+		return nil, err
+	}
+	selected := path + "?limit=16&labelSelector=" + url.QueryEscape(revocations.Label+"=true")
+	if node != "" {
+		selected = kube.Where(path, "metadata.name="+revocations.Shard(node))
+	}
+	shards, err := kube.List[json.RawMessage](get, selected)
+	if err != nil {
+		return nil, err
+	}
+	var all []pki.Revocation
+	for _, item := range slices.Concat(first, shards) {
+		some, err := Revocations(item)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	slices.SortFunc(all, func(a, b pki.Revocation) int { return cmp.Or(cmp.Compare(a.Node, b.Node), b.Until.Compare(a.Until)) })
+	return slices.CompactFunc(all, func(a, b pki.Revocation) bool { return a.Node == b.Node }), nil
 }

@@ -174,7 +174,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 		case id(member, "etcd", ""):
 			p.Tasks[i].Steps = g.beforeUnit(t.Steps)
 		case id(server, "control-plane", ""):
-			revoked, err := revokedStill(c.phases(s), s.Revocations)
+			revoked, err := controlplane.Revocations(c.phases(s), s.Revocations...) // the backup lacks later ones
 			if err != nil {
 				return p, err
 			}
@@ -211,20 +211,6 @@ func (s State) refuseDuringRestore() error {
 		}
 	}
 	return nil
-}
-
-// revokedStill records the machines that have left since the backup: their certificates are
-// refused in the restored cluster, too.
-func revokedStill(c phases.Cluster, all []pki.Revocation) (step.List, error) {
-	var steps step.List
-	for _, r := range all {
-		object, err := controlplane.Revocation(c, r)
-		if err != nil {
-			return nil, err
-		}
-		steps = append(steps, object)
-	}
-	return steps, nil
 }
 
 // unstopped returns an error if control planes or members of etcd run that the inventory

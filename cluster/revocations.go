@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
@@ -25,22 +23,7 @@ import (
 // revocations returns the machines that have left the cluster and whose certificates
 // are refused, from the first of the named control planes that answers.
 func revocations(ctx context.Context, inv inventory.Inventory, control []string, r Runner) ([]pki.Revocation, error) {
-	// A list, which is empty if there is no such ConfigMap: an error always means that
-	// the answer is not known.
-	path := kube.Where(kube.In(kube.ConfigMaps, addons.RevocationsNamespace), "metadata.name="+addons.RevocationsName)
-	found, err := kube.List[json.RawMessage](query.FromAny(ctx, inv, control, r), path)
-	if err != nil {
-		return nil, err
-	}
-	var all []pki.Revocation
-	for _, item := range found {
-		some, err := addons.Revocations(item)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, some...)
-	}
-	return all, nil
+	return addons.ListRevocations("", query.FromAny(ctx, inv, control, r))
 }
 
 // revocable returns an error if it is not known whose certificates are refused: a new
@@ -58,6 +41,7 @@ func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 	if s.Nodes == nil {
 		nodes = names(c.Hosts)
 	}
+	c.Departures = s.Revocations
 	c.Revoked = pki.Refused(s.Revocations, nodes, s.Time)
 	for _, r := range s.Revocations {
 		if _, is := s.Nodes[r.Node]; !is && slices.Contains(joining, r.Node) && s.Time.Before(r.Until) {
@@ -65,9 +49,10 @@ func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 		}
 	}
 	present := union(nodes, s.memberNames(c.Inventory))
+	slices.Sort(present)
 	c.Reused = make(map[string]time.Time)
 	for _, r := range s.Revocations {
-		if slices.Contains(present, r.Node) {
+		if _, is := slices.BinarySearch(present, r.Node); is {
 			c.Reused[r.Node] = r.Time()
 		} else {
 			c.Gone = append(c.Gone, r.Node)

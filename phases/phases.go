@@ -80,6 +80,8 @@ type Cluster struct {
 	// changed.
 	Revoked        pki.Revoked
 	RevokedUnknown bool
+	// Departures are all machines that have left, also those whose certificates have expired.
+	Departures []pki.Revocation
 	// Returning are hosts that join with a name whose former credentials are still refused.
 	Returning []string
 	// Reused has the time when the last machine left whose name a host has now.

@@ -50,10 +50,14 @@ type Revoked struct {
 // the name is used again, by the certificates that are known.
 func Refused(revocations []Revocation, nodes []string, now time.Time) Revoked {
 	var all Revoked
+	present := make(map[string]bool, len(nodes))
+	for _, node := range nodes {
+		present[node] = true
+	}
 	for _, r := range revocations {
 		switch {
 		case !now.Before(r.Until):
-		case slices.Contains(nodes, r.Node):
+		case present[r.Node]:
 			if len(r.Certificates) > 0 {
 				all.Certificates = append(all.Certificates, r.Certificates...)
 				all.Reused = append(all.Reused, nodeNames(r.Node)...)

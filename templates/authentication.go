@@ -51,3 +51,16 @@ func personal(name string) string {
 	}
 	return strings.Join(terms, " && ")
 }
+
+// celList returns a CEL list of strings. CEL has the same escapes as quote
+// (https://github.com/google/cel-spec/blob/master/doc/langdef.md#string-and-bytes-values).
+func celList(items []string) (string, error) {
+	quoted := make([]string, len(items))
+	for i, item := range items {
+		var err error
+		if quoted[i], err = quote(item); err != nil {
+			return "", err
+		}
+	}
+	return "[" + strings.Join(quoted, ", ") + "]", nil
+}

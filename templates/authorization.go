@@ -3,7 +3,10 @@
 package templates
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/pki"
@@ -21,11 +24,11 @@ const (
 // --authorization-mode=Node,RBAC, and also refuses revoked credentials.
 //
 // Kubernetes has no authorizer that only denies requests. So the configuration has a
-// webhook that is never called: its first match condition selects the revoked
-// credentials, and the evaluation of its second one always fails, which denies the
+// webhook that is never called: its first match conditions select the revoked
+// credentials, and the evaluation of its last one always fails, which denies the
 // request with the failure policy Deny (k8s.io/apiserver/pkg/apis/apiserver/v1,
 // WebhookConfiguration.MatchConditions). The client receives status 500, not 403. Other
-// requests cost the evaluation of one expression, or nothing if no credentials are
+// requests cost the evaluation of these expressions, or nothing if no credentials are
 // revoked.
 type Authorization struct {
 	Revoked pki.Revoked
@@ -37,58 +40,96 @@ func (a Authorization) Render() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render %s: %w", AuthorizationPath, err)
 	}
-	return render("authorization.yaml.tmpl", struct{ Selects, Kubeconfig string }{selects, NoWebhookPath})
+	return render("authorization.yaml.tmpl", struct {
+		Selects    [][]string
+		Kubeconfig string
+	}{selects, NoWebhookPath})
 }
 
 // credentialID is the extra field of a user in which the API server has the fingerprint
 // of the client's certificate (k8s.io/apiserver/pkg/authentication/request/x509).
 const credentialID = "authentication.kubernetes.io/credential-id"
 
-// selects returns the CEL expression that is true for revoked credentials, or "" if
-// there are none.
-func (a Authorization) selects() (string, error) {
-	names, err := celList(a.Revoked.Names)
-	if err != nil {
-		return "", err
-	}
-	reused, err := celList(a.Revoked.Reused)
-	if err != nil {
-		return "", err
-	}
-	var certificates []string
+// maxList is the length of a list in an expression. The API server does not start with an expression of more than 100,000
+// characters (github.com/google/cel-go/parser, ExpressionSizeCodePointLimit), so longer lists are spread over several webhooks.
+const maxList = 90_000
+
+// Of a credential ID, the first 80 bits of the fingerprint are compared.
+const (
+	idPrefix = len("X509SHA256=")
+	idLength = idPrefix + 20
+)
+
+// selects returns the match conditions of each webhook. A credential is revoked if it meets all conditions of any one.
+func (a Authorization) selects() ([][]string, error) {
+	var sums []string
 	for _, sum := range a.Revoked.Certificates {
-		certificates = append(certificates, "X509SHA256="+strings.ToLower(sum))
+		sums = append(sums, strings.ToLower(sum[:min(len(sum), idLength-idPrefix)]))
 	}
-	ids, err := celList(certificates)
-	if err != nil {
-		return "", err
+	names, errNames := isOneOf(a.Revoked.Names)
+	reused, errReused := isOneOf(a.Revoked.Reused)
+	lists, errSums := celLists(sums)
+	var webhooks [][]string
+	for _, named := range names {
+		webhooks = append(webhooks, []string{named})
 	}
-	var terms []string
-	if len(a.Revoked.Names) > 0 {
-		terms = append(terms, isOneOf(names))
-	}
-	if len(certificates) > 0 {
-		terms = append(terms, fmt.Sprintf("(%s) && %q in request.extra && request.extra[%[2]q].exists(id, id in %s)", isOneOf(reused), credentialID, ids))
-	}
-	return strings.Join(terms, " || "), nil
-}
-
-// isOneOf returns the CEL expression that is true for the users and groups of a list.
-func isOneOf(names string) string {
-	return fmt.Sprintf("request.user in %s || request.groups.exists(g, g in %[1]s)", names)
-}
-
-// celList returns a CEL list of strings. CEL has the same escapes as quote
-// (https://github.com/google/cel-spec/blob/master/doc/langdef.md#string-and-bytes-values).
-func celList(items []string) (string, error) {
-	quoted := make([]string, len(items))
-	for i, item := range items {
-		var err error
-		if quoted[i], err = quote(item); err != nil {
-			return "", err
+	for _, list := range lists {
+		presents := fmt.Sprintf("%q in request.extra && request.extra[%[1]q].exists(id, id.size() >= %d && id.substring(%d, %[2]d) in %[4]s)", credentialID, idLength, idPrefix, list)
+		for _, named := range reused {
+			webhooks = append(webhooks, []string{named, presents})
 		}
 	}
-	return "[" + strings.Join(quoted, ", ") + "]", nil
+	return webhooks, cmp.Or(errNames, errReused, errSums)
+}
+
+// isOneOf returns CEL expressions of which one is true for each of the users and groups. A node has several names that differ only
+// before the last colon, so prefixes and nodes are listed separately.
+func isOneOf(names []string) ([]string, error) {
+	prefixes := map[string][]string{}
+	for _, name := range names {
+		i := strings.LastIndex(name, ":") + 1
+		prefixes[name[i:]] = append(prefixes[name[i:]], name[:i])
+	}
+	nodes := map[string][]string{} // by the list of their prefixes
+	for _, node := range slices.Sorted(maps.Keys(prefixes)) {
+		lists, err := celLists(prefixes[node])
+		if err != nil {
+			return nil, err
+		}
+		for _, list := range lists {
+			nodes[list] = append(nodes[list], node)
+		}
+	}
+	var all []string
+	for _, begin := range slices.Sorted(maps.Keys(nodes)) {
+		lists, err := celLists(nodes[begin])
+		if err != nil {
+			return nil, err
+		}
+		for _, end := range lists {
+			all = append(all, fmt.Sprintf("([request.user] + request.groups).exists(n, %s.exists(p, n.startsWith(p) && n.substring(p.size()) in %s))", begin, end))
+		}
+	}
+	return all, nil
+}
+
+// celLists returns CEL lists of about maxList characters that have all items.
+func celLists(items []string) ([]string, error) {
+	var lists, list []string
+	size := 0
+	for i, item := range items {
+		quoted, err := quote(item)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, quoted)
+		size += len(quoted) + 1
+		if size >= maxList || i == len(items)-1 {
+			lists = append(lists, "["+strings.Join(list, ",")+"]")
+			list, size = nil, 0
+		}
+	}
+	return lists, nil
 }
 
 // NoWebhook is the kubeconfig of the webhook that is never called; see Authorization.

@@ -12,44 +12,45 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/pki"
 )
 
-// Revocations returns a Signer.Revocations that asks the API server of a control plane. A
-// host that has the CA keys can issue the certificate for that itself; it is in memory only.
+// Revocations returns a Signer.Revocations that asks the API server of a control plane.
+//
+// Deprecated: Use RevocationsOf, whose memory does not grow with the number of machines that have left.
 func Revocations(h *host.Host, server string) func(context.Context) ([]pki.Revocation, error) {
-	path := kube.Object(kube.ConfigMaps, addons.RevocationsNamespace, addons.RevocationsName)
-	return func(ctx context.Context) ([]pki.Revocation, error) {
+	return func(ctx context.Context) ([]pki.Revocation, error) { return RevocationsOf(h, server)(ctx, "") }
+}
+
+// RevocationsOf returns a Signer.RevocationsOf that asks the API server of a control plane. A
+// host that has the CA keys can issue the certificate for that itself; it is in memory only.
+func RevocationsOf(h *host.Host, server string) func(context.Context, string) ([]pki.Revocation, error) {
+	return func(ctx context.Context, node string) ([]pki.Revocation, error) {
 		client, err := administrator(ctx, h)
 		if err != nil {
 			return nil, err
 		}
 		defer client.CloseIdleConnections()
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, server+path, nil)
-		if err != nil {
-			return nil, err
-		}
-		answer, err := client.Do(request)
-		if err != nil {
-			return nil, err
-		}
-		defer answer.Body.Close()
-		body, err := io.ReadAll(io.LimitReader(answer.Body, maxRevocations))
-		switch {
-		case err != nil:
-			return nil, err
-		case answer.StatusCode == http.StatusNotFound: // no machine has left
-			return nil, nil
-		case answer.StatusCode != http.StatusOK:
-			return nil, fmt.Errorf("the API server returned %s", answer.Status)
-		}
-		return addons.Revocations(body)
+		return addons.ListRevocations(node, func(path string) ([]byte, error) {
+			request, err := http.NewRequestWithContext(ctx, http.MethodGet, server+path, nil)
+			if err != nil {
+				return nil, err
+			}
+			answer, err := client.Do(request)
+			if err != nil {
+				return nil, err
+			}
+			defer answer.Body.Close()
+			if answer.StatusCode != http.StatusOK {
+				return nil, fmt.Errorf("the API server returned %s", answer.Status)
+			}
+			return io.ReadAll(io.LimitReader(answer.Body, maxRevocations))
+		})
 	}
 }
 
-// maxRevocations is the most that etcd stores in one object, in bytes.
-const maxRevocations = 2 << 20
+// maxRevocations is the largest page of ConfigMaps, in bytes.
+const maxRevocations = 32 << 20
 
 func administrator(ctx context.Context, h *host.Host) (*http.Client, error) {
 	request := pki.SuperAdmin()
@@ -73,10 +74,13 @@ func administrator(ctx context.Context, h *host.Host) (*http.Client, error) {
 
 // left returns when the last machine with a name has left the cluster; zero if none has.
 func (s *Signer) left(ctx context.Context, name string) (time.Time, error) {
-	if s.Revocations == nil {
-		return time.Time{}, nil
+	var all []pki.Revocation
+	var err error
+	if s.RevocationsOf != nil {
+		all, err = s.RevocationsOf(ctx, name)
+	} else if s.Revocations != nil {
+		all, err = s.Revocations(ctx)
 	}
-	all, err := s.Revocations(ctx)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("ask the API server which machines have left: %w", err)
 	}

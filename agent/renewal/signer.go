@@ -34,6 +34,8 @@ type Signer struct {
 	// Revocations returns the machines that have left the cluster. This control plane may
 	// have been off when they did. Nil is none.
 	Revocations func(ctx context.Context) ([]pki.Revocation, error)
+	// RevocationsOf replaces Revocations unless it is nil. It may leave out the machines with other names.
+	RevocationsOf func(ctx context.Context, node string) ([]pki.Revocation, error)
 
 	mu      sync.Mutex
 	serving map[pki.CA]tls.Certificate

@@ -5,6 +5,7 @@
 package apiservertest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -16,9 +17,11 @@ import (
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/bundles"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/templates"
 )
 
 func (s *Server) extractPrograms() error {
@@ -120,4 +123,15 @@ func freeAddresses(n int) ([]netip.AddrPort, error) {
 		all = append(all, netip.MustParseAddrPort(l.Addr().String()))
 	}
 	return all, nil
+}
+
+// Refuse writes the authorization that hosts get. The API server reads it some time later.
+func (s *Server) Refuse(revoked pki.Revoked) error {
+	rules, err := templates.Authorization{Revoked: revoked}.Render()
+	if err != nil {
+		return err
+	}
+	webhook, err := templates.NoWebhook{}.Render()
+	rules = bytes.ReplaceAll(rules, []byte(templates.NoWebhookPath), []byte(s.path("webhook.conf")))
+	return errors.Join(err, s.write("webhook.conf", webhook), atomicfile.Write(s.path("authorization.yaml"), 0o600, rules))
 }

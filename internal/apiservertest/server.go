@@ -21,6 +21,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/host/local"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/pki"
 )
 
 // Server is a running control plane.
@@ -53,7 +54,7 @@ func (s *Server) start() (err error) {
 	api, etcdURL, peerURL := addresses[0], "https://"+addresses[1].String(), "https://"+addresses[2].String()
 	s.API = &local.API{Path: filepath.Clean}
 	s.As = host.Credentials{Server: "https://" + api.String(), CA: s.path("ca.crt"), Cert: s.path("admin.crt"), Key: s.path("admin.key")}
-	if err := errors.Join(s.extractPrograms(), s.writeKeys(), s.writeConfigs(etcdURL, peerURL)); err != nil {
+	if err := errors.Join(s.extractPrograms(), s.writeKeys(), s.Refuse(pki.Revoked{}), s.writeConfigs(etcdURL, peerURL)); err != nil {
 		return err
 	}
 	ctx, fail := context.WithCancelCause(context.Background())
@@ -64,7 +65,7 @@ func (s *Server) start() (err error) {
 		"--etcd-servers="+etcdURL, "--etcd-cafile=ca.crt", "--etcd-certfile=admin.crt", "--etcd-keyfile=admin.key",
 		"--client-ca-file=ca.crt", "--tls-cert-file=server.crt", "--tls-private-key-file=server.key",
 		"--service-account-key-file=server.crt", "--service-account-signing-key-file=server.key", "--service-account-issuer=https://kubernetes.default.svc",
-		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", "--allow-privileged")
+		"--authorization-config=authorization.yaml", "--enable-admission-plugins=NodeRestriction", "--allow-privileged")
 	if err := s.await(ctx, "kube-apiserver", "/readyz"); err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ type removal struct {
 
 // host adds the tasks of one host, each of which waits for the one before.
 func (r *removal) host(h Host) error {
-	revocation, err := controlplane.Revocation(r.cluster, h.Revocation)
+	revocation, err := controlplane.Revocations(r.cluster, h.Revocation)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (r *removal) host(h Host) error {
 	case !h.Dead:
 		add(h.Name, "", Steps())
 	}
-	gone := step.List{revocation, step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}}
+	gone := slices.Concat(revocation, step.List{step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
 	if r.drain.DeleteLocalData {
 		gone = append(gone, step.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
 	}

@@ -17,6 +17,10 @@ type Entries struct {
 	As         host.Credentials
 	Path, Name string // as of Object
 	Data       map[string]string
+	// Drop are the keys to delete.
+	Drop []string `json:",omitempty"`
+	// Labels are set with each change.
+	Labels map[string]string `json:",omitempty"`
 }
 
 var _ = declare[Entries]("entries", ReasonMembers)
@@ -37,18 +41,44 @@ func (e Entries) Done(ctx context.Context, h *host.Host) (bool, error) {
 			return false, nil
 		}
 	}
+	for _, key := range e.Drop {
+		if _, ok := have.Data[key]; ok {
+			return false, nil
+		}
+	}
 	return true, nil
 }
 
 // Do merges the entries into the ConfigMap.
 func (e Entries) Do(ctx context.Context, h *host.Host) error {
-	body, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]string{"name": e.Name}, "data": e.Data})
-	if err != nil {
-		return err
-	}
-	_, err = h.API.Call(ctx, e.As, host.Call{Method: http.MethodPatch, Path: e.Path + "/" + e.Name, ContentType: "application/merge-patch+json", Body: body})
+	err := e.send(ctx, h, host.Call{Method: http.MethodPatch, Path: e.Path + "/" + e.Name, ContentType: "application/merge-patch+json"})
 	if host.IsNotFound(err) {
-		_, err = h.API.Call(ctx, e.As, host.Call{Method: http.MethodPost, Path: e.Path, ContentType: "application/json", Body: body})
+		e.Drop = nil
+		err = e.send(ctx, h, host.Call{Method: http.MethodPost, Path: e.Path, ContentType: "application/json"})
+	}
+	return err
+}
+
+func (e Entries) send(ctx context.Context, h *host.Host, call host.Call) (err error) {
+	type metadata struct {
+		Name   string            `json:"name"`
+		Labels map[string]string `json:"labels,omitempty"`
+	}
+	data := map[string]*string{}
+	for _, key := range e.Drop {
+		data[key] = nil
+	}
+	for key, value := range e.Data {
+		data[key] = &value
+	}
+	call.Body, err = json.Marshal(struct {
+		APIVersion string             `json:"apiVersion"`
+		Kind       string             `json:"kind"`
+		Metadata   metadata           `json:"metadata"`
+		Data       map[string]*string `json:"data"`
+	}{"v1", "ConfigMap", metadata{e.Name, e.Labels}, data})
+	if err == nil {
+		_, err = h.API.Call(ctx, e.As, call)
 	}
 	return err
 }

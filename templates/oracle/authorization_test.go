@@ -156,7 +156,7 @@ func TestRevocationIsReadAgain(t *testing.T) {
 
 // BenchmarkAuthorize is what others pay for the refusals.
 func BenchmarkAuthorize(b *testing.B) {
-	for _, removed := range []int{0, 1, 100} {
+	for _, removed := range []int{0, 1, 100, 20000} {
 		b.Run(fmt.Sprintf("removed=%d", removed), func(b *testing.B) {
 			var list []pki.Revocation
 			for i := range removed {

@@ -34,7 +34,7 @@ func sign(ctx context.Context, args []string, _ io.Reader, out io.Writer) error 
 	}
 	h := &host.Host{Root: "/", Now: time.Now}
 	s := renewal.Signer{
-		Host: h, Logf: log.New(out, "", 0).Printf, Revocations: renewal.Revocations(h, fmt.Sprintf("https://127.0.0.1:%d", services.APIPort)),
+		Host: h, Logf: log.New(out, "", 0).Printf, RevocationsOf: renewal.RevocationsOf(h, fmt.Sprintf("https://127.0.0.1:%d", services.APIPort)),
 	}
 	return s.Serve(ctx, listener)
 }

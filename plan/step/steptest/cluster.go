@@ -121,12 +121,14 @@ func (a *API) collection(of string) []*object {
 	return all
 }
 
-// list answers for a whole collection; it knows the selector for pods of a node.
+// list answers for a whole collection; it knows the selectors for pods of a node and for ConfigMaps with one label.
 func (a *API) list(target *url.URL) ([]byte, error) {
 	node, byNode := strings.CutPrefix(target.Query().Get("fieldSelector"), "spec.nodeName=")
+	label, value, byLabel := strings.Cut(target.Query().Get("labelSelector"), "=")
+	byLabel = byLabel && strings.HasSuffix(target.Path, "/configmaps")
 	items := []json.RawMessage{}
 	for _, o := range a.collection(target.Path) {
-		if byNode && o.field("spec", "nodeName") != node {
+		if byNode && o.field("spec", "nodeName") != node || byLabel && o.field("metadata", "labels", label) != value {
 			continue
 		}
 		text, err := o.json()
