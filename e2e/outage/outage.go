@@ -7,13 +7,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -26,6 +24,8 @@ import (
 )
 
 const (
+	configMaps = "https://kubernetes/api/v1/namespaces/default/configmaps"
+
 	pause = 50 * time.Millisecond // between two checks
 	// hang is when a client gives up on one write.
 	hang = 30 * time.Second
@@ -47,19 +47,19 @@ func Eager() Timing { return Timing{50 * time.Millisecond, time.Second, 2 * time
 // lab to other clients.
 func Ordinary() Timing { return Timing{500 * time.Millisecond, 30 * time.Second, 15 * time.Second} }
 
-// Writer updates one ConfigMap over and over.
+// Writer updates one ConfigMap over and over. Beside that, it records a history of another one for Lost.
 type Writer struct {
-	Name   string // of the way to the API server
-	client *http.Client
-	url    string
-	pause  time.Duration
-	cancel context.CancelFunc
-	ended  chan struct{}
+	Name    string // of the way to the API server
+	client  *http.Client
+	url     string
+	pause   time.Duration
+	cancel  context.CancelFunc
+	ended   chan struct{}
+	history *history
 
 	mu       sync.Mutex
 	answered []time.Time // since the last event
 	failed   []string    // likewise
-	last     int         // the number that was written last and confirmed
 }
 
 // Dial connects to the API server by one way, whatever address is asked for.
@@ -82,7 +82,7 @@ func Start(kubeconfig, name string, dial Dial, t Timing) (*Writer, error) {
 func start(name string, client *http.Client, pause time.Duration) *Writer {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Writer{
-		Name: name, client: client, url: "https://kubernetes/api/v1/namespaces/default/configmaps/" + name,
+		Name: name, client: client, url: configMaps + "/" + name, history: newHistory(client),
 		cancel: cancel, ended: make(chan struct{}), pause: pause,
 	}
 	go w.run(ctx)
@@ -106,8 +106,13 @@ func (w *Writer) Stop() {
 
 func (w *Writer) run(ctx context.Context) {
 	defer close(w.ended)
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for range historyClients {
+		clients.Go(func() { w.history.run(ctx) })
+	}
 	for n := 1; ctx.Err() == nil; n++ {
-		w.note(ctx, n, w.write(ctx, n))
+		w.note(ctx, w.write(ctx, n))
 		poll.Sleep(ctx, w.pause)
 	}
 }
@@ -155,7 +160,7 @@ func send(ctx context.Context, client *http.Client, method, url, body string) ([
 	return answer, err
 }
 
-func (w *Writer) note(ctx context.Context, n int, err error) {
+func (w *Writer) note(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -165,7 +170,7 @@ func (w *Writer) note(ctx context.Context, n int, err error) {
 		w.failed = append(w.failed, failure(err))
 		return
 	}
-	w.answered, w.last = append(w.answered, time.Now()), n
+	w.answered = append(w.answered, time.Now())
 }
 
 func failure(err error) string { return fmt.Sprintf("%s: %v", time.Now().Format("15:04:05.000"), err) }
@@ -246,23 +251,11 @@ func summarize(begun time.Time, answered []time.Time, failed []string) Outage {
 	return o
 }
 
-// Lost returns an error if what was confirmed last is no longer there. The Writer has
+// Lost returns an error if an acknowledged write was lost at any time since the start. The Writer has
 // to be stopped.
 func (w *Writer) Lost(ctx context.Context) error {
-	answer, err := do(ctx, w.client, http.MethodGet, w.url, "")
-	if err != nil {
-		return err
-	}
-	var object struct{ Data struct{ N string } }
-	if err := json.Unmarshal(answer, &object); err != nil {
-		return err
-	}
-	n, err := strconv.Atoi(object.Data.N)
-	if err == nil && n < w.last {
-		err = errors.New("an older state")
-	}
-	if err != nil {
-		return fmt.Errorf("by %s: read %q after %d was confirmed: %w", w.Name, object.Data.N, w.last, err)
+	if err := w.history.check(ctx); err != nil {
+		return fmt.Errorf("by %s: %w", w.Name, err)
 	}
 	return nil
 }

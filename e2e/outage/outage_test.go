@@ -4,11 +4,11 @@ package outage
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,10 +18,11 @@ import (
 // server keeps one ConfigMap, and can be out of order.
 type server struct {
 	broken atomic.Bool
-	n      atomic.Value // string
-}
+	mute   atomic.Bool // it stores writes, and does not answer them
 
-var number = regexp.MustCompile(`"n":"(\d+)"`)
+	mu     sync.Mutex
+	stored configMap
+}
 
 func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer := func(code int, body string) (*http.Response, error) {
@@ -31,15 +32,55 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	case s.broken.Load():
 		time.Sleep(time.Second)
 		return answer(http.StatusServiceUnavailable, "etcdserver: no leader")
-	case r.Method == http.MethodGet:
-		return answer(http.StatusOK, fmt.Sprintf(`{"data":{"n":%q}}`, s.n.Load()))
+	case !strings.Contains(r.URL.Path, "history") && r.Method != http.MethodPost:
+		return answer(http.StatusOK, "{}")
 	}
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return nil, err
+	time.Sleep(time.Millisecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Method == http.MethodGet {
+		text, _ := json.Marshal(s.stored)
+		return answer(http.StatusOK, string(text))
 	}
-	s.n.Store(number.FindStringSubmatch(string(body))[1])
+	var next configMap
+	if json.NewDecoder(r.Body).Decode(&next) != nil || next.Metadata.ResourceVersion != s.stored.Metadata.ResourceVersion {
+		return answer(http.StatusConflict, "")
+	}
+	next.Metadata.ResourceVersion += "+"
+	s.stored = next
+	if s.mute.Load() {
+		return nil, io.ErrUnexpectedEOF
+	}
 	return answer(http.StatusOK, "{}")
+}
+
+func TestLostWriteIsFoundAfterLaterOnes(t *testing.T) {
+	for _, setBack := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &server{}
+			w := start("way", &http.Client{Transport: s}, Ordinary().Pause)
+			var earlier configMap
+			for _, event := range []func(){
+				func() { s.mute.Store(true) },
+				func() { s.mute.Store(false) },
+				func() { earlier = s.stored },
+				func() {
+					if setBack {
+						s.stored = earlier
+					}
+				},
+			} {
+				s.mu.Lock()
+				event()
+				s.mu.Unlock()
+				time.Sleep(2 * historyPause)
+			}
+			w.Stop()
+			if err := w.Lost(t.Context()); (err != nil) != setBack {
+				t.Errorf("set back: %t, and the check returns %v", setBack, err)
+			}
+		})
+	}
 }
 
 func TestOutage(t *testing.T) {
@@ -61,10 +102,6 @@ func TestOutage(t *testing.T) {
 		w.Stop()
 		if err := w.Lost(t.Context()); err != nil {
 			t.Error(err)
-		}
-		s.n.Store("1")
-		if err := w.Lost(t.Context()); err == nil {
-			t.Error("an older state went unnoticed")
 		}
 	})
 }
