@@ -226,6 +226,22 @@ func TestStepsThatCannotBeUndone(t *testing.T) {
 	}
 }
 
+func TestPrivateFileCanBeRestoredUntilTheRunSucceeds(t *testing.T) {
+	keys := func(text string) step.List {
+		return step.List{step.Files{All: []step.File{{Path: "/etc/authorized_keys", Mode: 0o600, Data: text}}}}
+	}
+	h := configured(t)
+	h.succeed(t, keys("right")...)
+	run := newRun()
+	h.cut(run, keys("wrong"), 1000)
+	if u, _ := h.undoable(run); len(u.Targets) == 0 {
+		t.Errorf("before its end: %+v", u.Obstacle)
+	}
+	if u, _ := h.undoable(run, h.succeed(t, keys("wrong")...)); len(u.Targets) > 0 {
+		t.Errorf("after its end: %+v", u)
+	}
+}
+
 // A password is kept for an undo only while the host uses it.
 func TestFormerPasswordsAreNotKept(t *testing.T) {
 	h := configured(t)

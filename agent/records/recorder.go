@@ -176,7 +176,7 @@ func (r *Recorder) End(h *host.Host, run history.Run, keep bool) error {
 			err = errors.Join(err, os.RemoveAll(h.Path(inverseDir(undone))))
 		}
 	}
-	return err
+	return errors.Join(err, record.dropSecrets())
 }
 
 func installed(h *host.Host) bool {

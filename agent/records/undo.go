@@ -23,6 +23,23 @@ func inverseDir(run string) string { return path.Join(step.InverseDir, run) }
 // obstaclePath is the file with the first step of a run that cannot be undone.
 func obstaclePath(run string) string { return path.Join(inverseDir(run), "obstacle") }
 
+// secretPath is the file that becomes the obstacle of a run when that has succeeded. Until then the inverses have a former
+// secret, so that a host can take back a file such as authorized_keys.
+func secretPath(run string) string { return path.Join(inverseDir(run), "secret") }
+
+// dropSecrets deletes all inverses if those of any run have a former secret.
+func (r *record) dropSecrets() error {
+	runs, _ := os.ReadDir(r.host.Path(step.InverseDir)) // it is missing before the first change
+	for _, run := range runs {
+		if text, err := os.ReadFile(r.host.Path(secretPath(run.Name()))); err == nil {
+			o := step.Obstacle{Reason: step.ReasonKeys}
+			_ = json.Unmarshal(text, &o) // it only adds the step
+			return r.obstruct(o)
+		}
+	}
+	return nil
+}
+
 // final reports whether the run needs no inverses: it is an undo, or cannot be undone.
 func (r *record) final() bool {
 	_, err := os.Lstat(r.host.Path(obstaclePath(r.run.ID)))
@@ -50,7 +67,13 @@ func (t *Task) keepInverses(ctx context.Context, h *host.Host, s step.Step) erro
 		return nil
 	}
 	if reason != "" {
-		return r.obstruct(step.Obstacle{Reason: reason, Step: Describe(s)})
+		o := step.Obstacle{Reason: reason, Step: Describe(s)}
+		if len(inverses) == 0 {
+			return r.obstruct(o)
+		}
+		if err := writeJSON(r.host, secretPath(r.run.ID), o); err != nil {
+			return err
+		}
 	}
 	for _, inverse := range inverses {
 		if err := r.save(inverse); err != nil {

@@ -49,12 +49,17 @@ type Inverse struct {
 }
 
 // Invert returns how to undo a step that is about to be executed, or why that is not possible. It returns neither
-// for steps whose effect can stay, such as the import of an image.
+// for steps whose effect can stay, such as the import of an image. With ReasonKeys it may return both: the inverses then
+// contain a former secret, and must not outlive a successful run.
 func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
-	switch reason := undoOf(ctx, h, s); reason {
-	case stays:
+	var secret Reason
+	_, files := s.(Files)
+	switch reason := undoOf(ctx, h, s); {
+	case reason == stays:
 		return nil, ""
-	case inverted:
+	case reason == inverted:
+	case reason == ReasonKeys && files:
+		secret = reason
 	default:
 		return nil, reason
 	}
@@ -64,7 +69,9 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 	}
 	var inverses []Inverse
 	for _, c := range all {
-		if reason := c.obstacle(); reason != "" {
+		if reason := c.obstacle(); reason == ReasonKeys && c.Kind == TargetFile {
+			secret = reason
+		} else if reason != "" {
 			return nil, reason
 		}
 		inverse := Inverse{Target: c.Target, Back: List{c.back}}
@@ -76,7 +83,7 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 		}
 		inverses = append(inverses, inverse)
 	}
-	return inverses, ""
+	return inverses, secret
 }
 
 // mayExist reports whether a path exists, or may exist as it cannot be read.
