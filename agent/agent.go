@@ -253,6 +253,8 @@ type applier struct {
 	task  *records.Task
 	emit  func(any) error
 	start time.Time
+	// looping is set to a unit that crashes in a loop since a change that can be taken back. It may be nil.
+	looping *atomic.Pointer[string]
 }
 
 func (e applier) one(ctx context.Context, s step.Step) error {
@@ -390,6 +392,8 @@ func (e applier) await(ctx context.Context, c step.Condition) error {
 			switch {
 			case done:
 				return "", nil
+			case e.looping != nil && e.looping.Load() != nil:
+				return "", fmt.Errorf("%s %w", *e.looping.Load(), errLoops)
 			case err == nil:
 				return "it does not hold yet", nil
 			}
@@ -400,7 +404,7 @@ func (e applier) await(ctx context.Context, c step.Condition) error {
 	switch {
 	case err == nil:
 		return e.report(c, step.Unchanged, nil)
-	case errors.As(err, &late):
+	case errors.As(err, &late), errors.Is(err, errLoops):
 		return e.fail(ctx, c, err)
 	}
 	return err

@@ -4,17 +4,23 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
 )
 
 // restartsInterval is how often restarts are counted while a step takes. A step that ends sooner starts no program for it.
 const restartsInterval = 5 * time.Second
+
+// errLoops ends a wait early, which would only prolong the outage.
+var errLoops = errors.New("keeps crashing since the change")
 
 // restartWatch finds the restarts of units during one step.
 type restartWatch struct {
@@ -31,6 +37,7 @@ func (e applier) watched(ctx context.Context, s step.Step) error {
 	if len(w.units) == 0 {
 		return e.one(ctx, s)
 	}
+	e.looping = new(atomic.Pointer[string])
 	watching, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	stop := func() { cancel(); watcher.Wait() }
@@ -45,6 +52,9 @@ func (e applier) watched(ctx context.Context, s step.Step) error {
 	watcher.Go(func() {
 		w.run(watching, func(line string) {
 			_ = send(step.Event{Index: e.index, Text: s.String(), State: step.Warning, Cause: line}) // the step's own next event fails, too
+			if unit := w.loopsSince(e.agent.beforeTrial()); unit != "" {
+				e.looping.Store(&unit)
+			}
 		})
 	})
 	e.emit = func(v any) error {
@@ -59,6 +69,17 @@ func (e applier) watched(ctx context.Context, s step.Step) error {
 		return send(event)
 	}
 	return e.one(ctx, s)
+}
+
+// loopsSince returns a unit that had passed its probe, and has crashed several times during the step, or "". Clients of
+// the API do not count, as some of them also exit while an API server is only slow to start.
+func (w *restartWatch) loopsSince(before diagnose.Probes) string {
+	for _, unit := range []string{templates.EtcdService, templates.APIServerService, templates.ContainerdService, templates.KubeletService} {
+		if before.Passed(unit) && w.reported[unit] >= w.before[unit]+2 {
+			return unit
+		}
+	}
+	return ""
 }
 
 func (w *restartWatch) run(ctx context.Context, warn func(line string)) {

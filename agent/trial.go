@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/muster-project/muster/agent/internal/probes"
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/pod"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/poll"
@@ -65,6 +67,17 @@ func (a *Agent) beginTrial(ctx context.Context, t protocol.Trial) error {
 	_, err = a.Host.Exec.Run(ctx, nil, "systemd-run", "--quiet", "--collect", "--no-block", "--unit="+name,
 		"--description=Undo a change of muster unless it is confirmed", templates.BinDir+"/muster-node", "trial", name)
 	return err
+}
+
+// beforeTrial returns the probes from before the change that is not confirmed yet, or nil without one.
+func (a *Agent) beforeTrial() diagnose.Probes {
+	var t protocol.Trial
+	files, _ := filepath.Glob(a.Host.Path(trialDir + "/muster-trial-*")) // the pattern is valid
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		_ = json.Unmarshal(text, &t) // WatchTrial reports the errors
+	}
+	return t.Before
 }
 
 func (a *Agent) noteLogin() {

@@ -75,7 +75,7 @@ func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 	if config.Keep != "" {
 		return config
 	}
-	config.Timeout /= 2 // no pod has moved, and the wait prolongs the outage
+	config.Timeout /= 4 // no pod has moved, and the wait prolongs the outage
 	if c.Options.KeepFailed {
 		config.Keep = "the failed state is kept: `muster status` examines it, and `muster undo` restores the former one"
 	}

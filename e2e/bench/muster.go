@@ -114,7 +114,13 @@ func (b *bench) daily(ctx context.Context, l *lab.Lab) (d daily, err error) {
 	for range dailyRounds {
 		ssh, apply, status = append(ssh, together(logins...)), append(apply, together([]string{b.muster, "apply"})), append(status, together([]string{b.muster, "status"}))
 	}
-	return daily{document.Median(ssh), document.Median(apply), document.Median(status)}, err
+	d = daily{ssh: document.Median(ssh), apply: document.Median(apply), status: document.Median(status)}
+
+	// A change that takes no time itself, so that all the rest is the gate.
+	whole, unread := os.ReadFile(l.Inventory())
+	err = errors.Join(err, unread, os.WriteFile(filepath.Join(b.dir, "inventory.yaml"), append(whole, "sysctl: {vm.swappiness: 1}\n"...), 0o600))
+	d.gate = (together([]string{b.muster, "apply"}) - d.apply) / time.Duration(len(logins))
+	return d, err
 }
 
 // without cuts the worker out of an inventory as the lab writes it: hosts are

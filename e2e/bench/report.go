@@ -77,6 +77,7 @@ func rows(r results) []row {
 		compare("all of `muster join`, s", joinAlone, times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
 		compare("`apply` of 3 hosts with nothing to do, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh).top(),
 		compare("`status` of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh).top(),
+		compare("the gate, for each of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.gate }), ssh),
 	},
 		r.idleRows("idle worker", true, func(a atRest) usage { return a.empty[worker] }),
 		r.idleRows(fmt.Sprintf("worker with %d pods", idlePods), true, func(a atRest) usage { return a.withPods[worker] }),

@@ -33,7 +33,7 @@ type musterRun struct {
 }
 
 // daily are the times of commands for three hosts.
-type daily struct{ ssh, apply, status time.Duration }
+type daily struct{ ssh, apply, status, gate time.Duration }
 
 // peerRun is the same by kubeadm.
 type peerRun struct {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/muster-project/muster/agent/protocol"
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/addons"
+	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/plan"
 )
@@ -143,8 +145,37 @@ func (g *Gate) takeBack(ctx context.Context) map[string]string {
 	for i, host := range hosts {
 		states[host] = results[i]
 	}
+	if slices.ContainsFunc(results, func(state string) bool { return strings.HasPrefix(state, stillFails) }) {
+		g.takeBackServers(ctx, states)
+	}
 	return states
 }
+
+// takeBackServers undoes the run on the control planes that have passed, one at a time. A controller manager or a scheduler
+// shows a harmful setting only once it is the leader, which it becomes while a later host is changed.
+func (g *Gate) takeBackServers(ctx context.Context, states map[string]string) {
+	passed := g.hostsWith(func(p *progress) bool {
+		return p.passed && p.verdict == nil && p.slots == 0 && p.changed(controlplane.Phase{}.Name())
+	})
+	for _, host := range passed {
+		g.Report("taking the change back on " + host)
+		states[host] = g.takeBackOn(ctx, host)
+		if states[host] != worksAgain && !strings.HasPrefix(states[host], stillFails) {
+			return // it may be down, and the next one would cost the quorum
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(states)) {
+		if len(passed) > 0 && strings.HasPrefix(states[host], stillFails) {
+			states[host] = g.retest(ctx, host)
+		}
+	}
+}
+
+// States of a host that was taken back.
+const (
+	worksAgain = "taken back, and works again"
+	stillFails = "taken back, and STILL FAILS (see `muster status`): "
+)
 
 func (g *Gate) takeBackOn(ctx context.Context, host string) string {
 	v := g.hosts[host].verdict
@@ -157,13 +188,19 @@ func (g *Gate) takeBackOn(ctx context.Context, host string) string {
 	case len(u.Targets) == 0:
 		return "NOT taken back: " + cmp.Or(wording.NotUndoable(u), "the run has changed nothing there that could be restored")
 	}
-	switch v, err := g.judge(ctx, host, g.Timeout, v != nil && v.findings[0].Fault == "host-unreachable"); {
+	return g.retest(ctx, host)
+}
+
+// retest returns the state of a host that was taken back.
+func (g *Gate) retest(ctx context.Context, host string) string {
+	v := g.hosts[host].verdict
+	switch v, err := g.judge(ctx, host, 2*g.Timeout, v != nil && v.findings[0].Fault == "host-unreachable"); {
 	case err != nil:
 		return "taken back, and not tested: " + err.Error()
 	case v != nil:
-		return "taken back, and STILL FAILS (see `muster status`): " + v.findings[0].Says
+		return stillFails + v.findings[0].Says
 	}
-	return "taken back, and works again"
+	return worksAgain
 }
 
 // stateLines returns a line for each state that hosts are in.

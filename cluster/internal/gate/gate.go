@@ -145,7 +145,7 @@ func (g *Gate) Measure(ctx context.Context) error {
 		return err
 	}
 	g.before, g.kinds = before, map[string]string{}
-	g.Timeout = max(g.Timeout, 2*time.Since(begun))
+	g.Timeout = max(g.Timeout, 4*time.Since(begun)) // slow hosts get longer
 	for _, name := range hosts {
 		g.kinds[name] = g.kindOf(name)
 	}
