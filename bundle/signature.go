@@ -31,7 +31,7 @@ func (b *Bundle) CheckSignature(keys []string) error {
 	}
 	signature, err := readSmall(b.files, signatureFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("bundle %s is not signed, and the inventory accepts signed bundles only: `ssh-keygen -Y sign -n %s -f KEY DIRECTORY/%s` signs the directory of a bundle (docs/bundle.md)",
+		return fmt.Errorf("bundle %s is not signed, and the inventory accepts signed bundles only: `ssh-keygen -Y sign -n %s -f KEY DIRECTORY/%s` signs the directory of a bundle (`muster help bundle-guide`)",
 			b.path, SignatureNamespace, indexFile)
 	}
 	if err != nil {

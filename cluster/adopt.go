@@ -62,7 +62,7 @@ func (s State) refuseDuringAdoption() error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; docs/operations/adopt.md has the way back", prose.ShortList(hosts))}
+	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; `muster help adopt-guide` has the way back", prose.ShortList(hosts))}
 }
 
 // assess adds what is needed of the API, which it reads with kubeadm's credentials.

@@ -88,7 +88,7 @@ func (s State) requireKeys(inv inventory.Inventory) error {
 	for _, name := range control {
 		if lost := s.Facts[name].LostKeys; ran && len(lost) > 0 {
 			return errors.Join(&RefusedError{name, fmt.Sprintf("has lost keys of the cluster (%s in %s), and no control plane that answers has all of them. "+
-				"New ones would lock out every client: put the files back, or run `muster backup download` and then `muster restore FILE`",
+				"New ones would lock out every client: put the files back as `muster help backup-and-restore lost-keys` shows",
 				strings.Join(lost, ", "), templates.PKIDir)}, s.Unreachable(control...))
 		}
 	}

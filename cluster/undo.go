@@ -99,7 +99,7 @@ var goalReasons = map[string]string{
 	goalUpgrade:             "it has changed the version of Kubernetes, which needs drains and an order of its own: `muster rollback` returns from an upgrade, and `muster apply` from a rollback",
 	goalAccept:              "the cluster may have objects now that the version before cannot read: only `muster restore` of a backup from before returns to it",
 	goalRoles:               "hosts have left the cluster and joined with other roles: " + wording.ApplyAgain,
-	nameOf[Adopt]():         "it has taken the cluster over from kubeadm: docs/operations/adopt.md has the way back",
+	nameOf[Adopt]():         "it has taken the cluster over from kubeadm: `muster help adopt-guide` has the way back",
 	nameOf[UpgradeEtcd]():   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the version before",
 	nameOf[DowngradeEtcd](): "it has downgraded etcd and its data: `muster apply` upgrades it again",
 	nameOf[Remove]():        "hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again",
@@ -118,7 +118,7 @@ var goalReasons = map[string]string{
 	nameOf[StandDown]():     standbyReason,
 }
 
-const standbyReason = "it has changed which site runs the cluster or is ready to: see docs/operations/second-site.md"
+const standbyReason = "it has changed which site runs the cluster or is ready to: see `muster help second-site`"
 
 func (Undo) validate(inventory.Inventory) error { return nil }
 

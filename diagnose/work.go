@@ -51,6 +51,6 @@ func OutsideNetwork(address netip.Addr, networks []netip.Prefix) *Finding {
 		return nil
 	}
 	f := found("cni-broken", fmt.Sprintf("a pod got the address %s, which is outside network.pods %s", address, networks))
-	f.Remedy = "give your network that range, and delete the pods with other addresses; docs/network.md has the settings of Calico and Cilium"
+	f.Remedy = "give your network that range, and delete the pods with other addresses; `muster help network` has the settings of Calico and Cilium"
 	return f
 }

@@ -43,7 +43,7 @@ func (o OIDC) Warning() string {
 	if !entra || o.UsernameClaim != "email" {
 		return ""
 	}
-	return "Entra ID does not verify the claim email, so one person can get the rights of another: set `usernameClaim: oid` in api.oidc, and see docs/operations/logins.md"
+	return "Entra ID does not verify the claim email, so one person can get the rights of another: set `usernameClaim: oid` in api.oidc, and see `muster help logins`"
 }
 
 func (r *reader) oidc(v value) OIDC {

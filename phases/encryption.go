@@ -32,7 +32,7 @@ func (c Cluster) Encryption() (Encryption, error) {
 	for _, h := range c.ControlPlanes() {
 		if c.Facts[h.Name].Encrypts {
 			return Encryption{}, fmt.Errorf("%s: the keys for Secrets in etcd are lost: no control plane that answers has %s. "+
-				"Restore the file from a backup, or start the control plane that has it", h.Name, encryption.Path)
+				"Restore the file from a backup (`muster help backup-and-restore lost-keys`), or start the control plane that has it", h.Name, encryption.Path)
 		}
 	}
 	e := Encryption{New: encryption.NewName("", c.Time)}

@@ -34,6 +34,7 @@ groups:
     annotations:
       summary: "The etcd member on {{ $labels.instance }} does not answer."
       next: muster etcd members
+      runbook: muster help emergencies quorum
   - alert: EtcdNoLeader
     expr: etcd_server_has_leader == 0
     for: 1m
@@ -41,6 +42,7 @@ groups:
     annotations:
       summary: "The etcd member on {{ $labels.instance }} has no leader: the cluster cannot be changed."
       next: muster etcd members
+      runbook: muster help emergencies quorum
   - alert: EtcdSlowDisk
     expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1
     for: 10m
@@ -55,6 +57,7 @@ groups:
     annotations:
       summary: "The database of etcd on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its maximum size. At 100 % the cluster cannot be changed."
       next: muster etcd defrag
+      runbook: muster help maintenance-guide a-full-database
   - alert: EtcdAlarm
     expr: max by (alarm_type) (etcd_debugging_server_alarms) > 0
     for: 1m
@@ -62,6 +65,7 @@ groups:
     annotations:
       summary: "etcd has the alarm {{ $labels.alarm_type }}: the cluster cannot be changed."
       next: muster status
+      runbook: muster help maintenance-guide a-full-database
 
 - name: control planes
   rules:
@@ -73,6 +77,7 @@ groups:
     annotations:
       summary: "The API server {{ with $labels.instance }}{{ . }} {{ end }}does not answer."
       next: muster status
+      runbook: muster help emergencies kubectl
   - alert: APIServerErrors
     expr: sum by (instance) (rate(apiserver_request_total{code=~"5.."}[5m])) / sum by (instance) (rate(apiserver_request_total[5m])) > 0.05
     for: 10m
@@ -80,6 +85,7 @@ groups:
     annotations:
       summary: "The API server {{ $labels.instance }} refuses {{ $value | humanizePercentage }} of all requests with an error of its own."
       next: muster status
+      runbook: muster help emergencies kubectl
   # Controllers repeat a refused request after 17 minutes at the latest.
   - alert: WebhookDown
     expr: sum by (name) (increase(apiserver_admission_webhook_rejection_count{error_type="calling_webhook_error"}[20m])) > 0
@@ -114,6 +120,7 @@ groups:
     annotations:
       summary: "The node {{ $labels.node }} is not ready."
       next: "muster status {{ $labels.node }}"
+      runbook: muster help emergencies notready
   - alert: KubeletDown
     expr: up{job="kubelet"} == 0
     for: 3m
@@ -121,6 +128,7 @@ groups:
     annotations:
       summary: "The kubelet of {{ $labels.instance }} does not answer."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help emergencies notready
   - alert: ServiceDown
     expr: muster_service_running == 0
     for: 2m
@@ -128,6 +136,7 @@ groups:
     annotations:
       summary: "{{ $labels.service }} does not run on {{ $labels.instance }}."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help emergencies notready
   - alert: ProxierDown
     expr: up{job="proxier"} == 0
     for: 2m
@@ -163,6 +172,7 @@ groups:
     annotations:
       summary: "Of {{ $labels.mountpoint }} on {{ $labels.instance }}, {{ $value | humanizePercentage }} are free. Below 10 % the kubelet ends pods."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help emergencies disk
   - alert: VolumeFull
     expr: kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1
     for: 5m
@@ -190,6 +200,7 @@ groups:
     annotations:
       summary: "{{ $labels.path }} on {{ $labels.instance }} was not renewed."
       next: "muster certs status {{ $labels.instance }}"
+      runbook: muster help emergencies certificates
   - alert: KubeletCertificateExpires
     expr: increase(kubelet_certificate_manager_client_expiration_renew_errors[6h]) > 0 or increase(kubelet_server_expiration_renew_errors[6h]) > 0
     for: 6h
@@ -197,6 +208,7 @@ groups:
     annotations:
       summary: "The kubelet of {{ $labels.instance }} cannot renew its certificate."
       next: "muster certs status {{ $labels.instance }}"
+      runbook: muster help emergencies certificates
   # A CA has to be valid for as long as what it signs.
   - alert: CAExpires
     expr: muster_certificate_not_after_timestamp_seconds{ca="true"} - time() < 365 * 86400
@@ -205,6 +217,7 @@ groups:
     annotations:
       summary: "The CA {{ $labels.path }} on {{ $labels.instance }} expires within a year."
       next: muster certs rotate-ca
+      runbook: muster help rotate-ca
   - alert: RenewalFails
     expr: muster_renewal_errors > 0
     for: 1d
@@ -212,6 +225,7 @@ groups:
     annotations:
       summary: "muster-renew cannot renew certificates of {{ $labels.instance }}."
       next: "muster certs status {{ $labels.instance }}"
+      runbook: muster help emergencies certificates
 
 - name: cert-manager
   rules:
@@ -242,6 +256,7 @@ groups:
     annotations:
       summary: "The latest backup of {{ $labels.instance }} cannot be restored, or was not created."
       next: muster backup list
+      runbook: muster help backup-and-restore
   - alert: BackupOld
     expr: time() - max(muster_backup_timestamp_seconds) > 2 * scalar(muster_backup_interval_seconds)
     for: 15m
@@ -249,6 +264,7 @@ groups:
     annotations:
       summary: "The newest backup that can be restored is {{ $value | humanizeDuration }} old."
       next: muster backup create
+      runbook: muster help backup-and-restore
   - alert: BackupMissing
     expr: absent(muster_backup_timestamp_seconds)
     for: 1h
@@ -256,6 +272,7 @@ groups:
     annotations:
       summary: No control plane has a backup that can be restored.
       next: muster backup create
+      runbook: muster help backup-and-restore
   - alert: BackupNotCopied
     expr: muster_backup_copied == 0
     for: 15m
@@ -263,6 +280,7 @@ groups:
     annotations:
       summary: "{{ $labels.target }} lacks backups of {{ $labels.instance }}."
       next: muster status
+      runbook: muster help backup-and-restore
 
 - name: pods
   rules:

@@ -176,7 +176,7 @@ func (w *workshop) missing(ctx context.Context, recipes []recipe) error {
 			}
 			seen[t] = true
 			if t != goTool() && runtime.GOOS != "linux" {
-				return fmt.Errorf("%s can be compiled only on Linux: let `muster bundle build --download` reach its release files or a mirror (docs/install.md), or build the bundle on Linux", r.name)
+				return fmt.Errorf("%s can be compiled only on Linux: let `muster bundle build --download` reach its release files or a mirror (`muster help install`), or build the bundle on Linux", r.name)
 			}
 			if !w.has(ctx, t) {
 				errs = append(errs, fmt.Errorf("%s needs %s%s, which is not installed: %s", r.name, t.command, t.pkgConfig, computer.InstallAdvice(t.debian)))

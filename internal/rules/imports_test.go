@@ -17,7 +17,7 @@ const module = "github.com/muster-project/muster/"
 // layers are the folders from the bottom to the top; a package imports only
 // what lies below it. Within a folder Go itself forbids circles.
 var layers = [][]string{
-	{"internal"},
+	{"internal", "docs"},
 	{"backup", "kubernetes", "addons/catalogue"},
 	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "upgrade/apiuse"},
 	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/inventoryfile", "deploy", "release"},

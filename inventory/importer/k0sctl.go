@@ -196,7 +196,7 @@ func (r *reading) k0s(doc tree, prefix string) {
 	case "custom":
 		r.Set(inventory.CustomCNI, "network", "cni")
 	default:
-		r.Leave(prefix+"spec.network.provider: "+provider, "pods get flannel; docs/network.md explains how to install another network")
+		r.Leave(prefix+"spec.network.provider: "+provider, "pods get flannel; `muster help network` explains how to install another network")
 	}
 	proxy := network.section("kubeProxy")
 	r.proxy(proxy.text("mode"), proxy.yes("disabled"))

@@ -75,7 +75,7 @@ func (r *reading) kubesprayNetwork(v variables) {
 		r.Set(inventory.CustomCNI, "network", "cni")
 		r.Leave("kube_network_plugin: "+plugin, "add the files of your network as network.manifests, or apply them after `muster init`")
 	default:
-		r.Leave("kube_network_plugin: "+plugin, "pods get flannel; docs/network.md explains how to install another network")
+		r.Leave("kube_network_plugin: "+plugin, "pods get flannel; `muster help network` explains how to install another network")
 	}
 	r.proxy(v.use("kube_proxy_mode"), v.on("kube_proxy_remove"))
 	if mask := v.count("kube_network_node_prefix"); mask != 0 && mask != 24 {

@@ -36,7 +36,7 @@ func checkFiles(c phases.Cluster, p plan.Plan) error {
 				return fmt.Errorf("the inventory's files has %s, which containerd would read unchecked at its next start: list it in containerd.dropIns instead", f.Path)
 			}
 			if f.Path == templates.InventoryModulesPath || f.Path == templates.PodConflistPath || slices.ContainsFunc(t.Steps, writes(f.Path)) {
-				return fmt.Errorf("the inventory's files has %s, which muster writes itself on %s: see docs/integrations.md for the key that changes it", f.Path, h.Name)
+				return fmt.Errorf("the inventory's files has %s, which muster writes itself on %s: see `muster help integrations` for the key that changes it", f.Path, h.Name)
 			}
 		}
 	}

@@ -139,7 +139,7 @@ var checks = []check{
 	{"pod-network", Error, podNetwork,
 		"what the backend of the pod network needs: wireguard in the kernel, all nodes in one subnet for host-gw, and without encapsulation a network that carries pods' addresses", "set network: {backend: vxlan}, with encapsulation: always if pods' addresses are dropped; or install a kernel with CONFIG_WIREGUARD"},
 	{"network-manifests", Warning, networkManifests,
-		"manifests of Calico or Cilium that fit the inventory's network", "set network: {cni: custom} for a new cluster, and the values in docs/network.md"},
+		"manifests of Calico or Cilium that fit the inventory's network", "set network: {cni: custom} for a new cluster, and the values in `muster help network`"},
 	{"ebpf", Warning, ebpf,
 		"with another pod network: the eBPF features of the kernel and a mounted /sys/fs/bpf, which Cilium and Calico's eBPF data plane need", "install the distribution's standard kernel, Linux 5.10 or newer, and run: mount -t bpf bpf /sys/fs/bpf. Other networks may not need them"},
 	{"programs", Error, func(s subject) string { return join("missing", missingPrograms(s)) },

@@ -115,7 +115,7 @@ func placeOf(name string) string {
 			return p.place
 		}
 	}
-	return "edit the inventory or its files (docs/integrations.md)"
+	return "edit the inventory or its files (`muster help integrations`)"
 }
 
 // conflicting matches a manager in the API server's answer to an apply

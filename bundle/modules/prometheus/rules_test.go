@@ -27,7 +27,7 @@ func workAlerts() []alert {
 	const rejected, wanted, seen = "apiserver_admission_webhook_rejection_count", "kube_deployment_metadata_generation ", "kube_deployment_status_observed_generation "
 	return []alert{
 		{
-			name: "EtcdAlarm", fires: []string{`etcd_debugging_server_alarms{alarm_type="NOSPACE"} 1x60`}, silent: []string{`etcd_debugging_server_alarms{alarm_type="NOSPACE"} 0x60`},
+			name: "EtcdAlarm", runbook: "maintenance-guide a-full-database", fires: []string{`etcd_debugging_server_alarms{alarm_type="NOSPACE"} 1x60`}, silent: []string{`etcd_debugging_server_alarms{alarm_type="NOSPACE"} 0x60`},
 			labels: "severity=critical alarm_type=NOSPACE", summary: "etcd has the alarm NOSPACE: the cluster cannot be changed.", next: "muster status",
 		},
 		{
@@ -62,11 +62,11 @@ func alerts() []alert {
 			labels: "severity=warning integration=email", summary: "Alerts cannot be sent by email.", next: "kubectl -n kube-system logs deployment/monitoring -c alertmanager",
 		},
 		{
-			name: "EtcdMemberDown", fires: []string{`up{job="etcd",instance="cp-1"} 0x60`}, silent: []string{`up{job="etcd",instance="cp-1"} 1x60`},
+			name: "EtcdMemberDown", runbook: "emergencies quorum", fires: []string{`up{job="etcd",instance="cp-1"} 0x60`}, silent: []string{`up{job="etcd",instance="cp-1"} 1x60`},
 			labels: "severity=critical job=etcd instance=cp-1", summary: "The etcd member on cp-1 does not answer.", next: "muster etcd members",
 		},
 		{
-			name: "EtcdNoLeader", fires: []string{`etcd_server_has_leader{instance="cp-1"} 0x60`}, silent: []string{`etcd_server_has_leader{instance="cp-1"} 1x60`},
+			name: "EtcdNoLeader", runbook: "emergencies quorum", fires: []string{`etcd_server_has_leader{instance="cp-1"} 0x60`}, silent: []string{`etcd_server_has_leader{instance="cp-1"} 1x60`},
 			labels: "severity=critical instance=cp-1", summary: "The etcd member on cp-1 has no leader: the cluster cannot be changed.", next: "muster etcd members",
 		},
 		{
@@ -74,34 +74,34 @@ func alerts() []alert {
 			labels: "severity=warning instance=cp-1", summary: "The disk of etcd on cp-1 needs 509.4ms for a write.", next: "muster status cp-1",
 		},
 		{
-			name: "EtcdDatabaseLarge", fires: []string{`etcd_mvcc_db_total_size_in_bytes{instance="cp-1"} 80x60`, `etcd_server_quota_backend_bytes{instance="cp-1"} 100x60`},
+			name: "EtcdDatabaseLarge", runbook: "maintenance-guide a-full-database", fires: []string{`etcd_mvcc_db_total_size_in_bytes{instance="cp-1"} 80x60`, `etcd_server_quota_backend_bytes{instance="cp-1"} 100x60`},
 			silent: []string{`etcd_mvcc_db_total_size_in_bytes{instance="cp-1"} 70x60`, `etcd_server_quota_backend_bytes{instance="cp-1"} 100x60`},
 			labels: "severity=critical instance=cp-1", summary: "The database of etcd on cp-1 has 80% of its maximum size. At 100 % the cluster cannot be changed.", next: "muster etcd defrag",
 		},
 		{
-			name: "APIServerDown", fires: []string{`up{job="apiserver",instance="cp-1"} 0x60`}, silent: []string{`up{job="apiserver",instance="cp-1"} 1x60`},
+			name: "APIServerDown", runbook: "emergencies kubectl", fires: []string{`up{job="apiserver",instance="cp-1"} 0x60`}, silent: []string{`up{job="apiserver",instance="cp-1"} 1x60`},
 			labels: "severity=critical job=apiserver instance=cp-1", summary: "The API server cp-1 does not answer.", next: "muster status",
 		},
 		{
-			name: "APIServerDown", fires: []string{`up{job="prometheus"} 1x60`},
+			name: "APIServerDown", runbook: "emergencies kubectl", fires: []string{`up{job="prometheus"} 1x60`},
 			labels: "severity=critical job=apiserver", summary: "The API server does not answer.", next: "muster status",
 		},
 		{
-			name: "APIServerErrors", fires: []string{`apiserver_request_total{instance="cp-1",code="500"} 0+10x60`, `apiserver_request_total{instance="cp-1",code="200"} 0+90x60`},
+			name: "APIServerErrors", runbook: "emergencies kubectl", fires: []string{`apiserver_request_total{instance="cp-1",code="500"} 0+10x60`, `apiserver_request_total{instance="cp-1",code="200"} 0+90x60`},
 			silent: []string{`apiserver_request_total{instance="cp-1",code="500"} 0+1x60`, `apiserver_request_total{instance="cp-1",code="200"} 0+90x60`},
 			labels: "severity=warning instance=cp-1", summary: "The API server cp-1 refuses 10% of all requests with an error of its own.", next: "muster status",
 		},
 		{
-			name: "NodeNotReady", fires: []string{`kube_node_status_condition{node="w-1",condition="Ready",status="true"} 0x60`},
+			name: "NodeNotReady", runbook: "emergencies notready", fires: []string{`kube_node_status_condition{node="w-1",condition="Ready",status="true"} 0x60`},
 			silent: []string{`kube_node_status_condition{node="w-1",condition="Ready",status="true"} 1x60`, `kube_node_status_condition{node="w-1",condition="Ready",status="false"} 0x60`},
 			labels: "severity=critical node=w-1 condition=Ready status=true", summary: "The node w-1 is not ready.", next: "muster status w-1",
 		},
 		{
-			name: "KubeletDown", fires: []string{`up{job="kubelet",instance="w-1"} 0x60`}, silent: []string{`up{job="kubelet",instance="w-1"} 1x60`},
+			name: "KubeletDown", runbook: "emergencies notready", fires: []string{`up{job="kubelet",instance="w-1"} 0x60`}, silent: []string{`up{job="kubelet",instance="w-1"} 1x60`},
 			labels: "severity=critical job=kubelet instance=w-1", summary: "The kubelet of w-1 does not answer.", next: "muster status w-1",
 		},
 		{
-			name: "ServiceDown", fires: []string{`muster_service_running{instance="w-1",service="muster-shim"} 0x60`}, silent: []string{`muster_service_running{instance="w-1",service="muster-shim"} 1x60`},
+			name: "ServiceDown", runbook: "emergencies notready", fires: []string{`muster_service_running{instance="w-1",service="muster-shim"} 0x60`}, silent: []string{`muster_service_running{instance="w-1",service="muster-shim"} 1x60`},
 			labels: "severity=critical instance=w-1 service=muster-shim", summary: "muster-shim does not run on w-1.", next: "muster status w-1",
 		},
 		{
@@ -122,11 +122,11 @@ func alerts() []alert {
 			labels: "severity=warning instance=w-1", summary: "muster-reconciler cannot repair the pod network of w-1.", next: "muster status w-1",
 		},
 		{
-			name: "DiskFull", fires: disk(10, 100), silent: disk(20, 100),
+			name: "DiskFull", runbook: "emergencies disk", fires: disk(10, 100), silent: disk(20, 100),
 			labels: "severity=warning instance=w-1 mountpoint=/", summary: "Of / on w-1, 10% are free. Below 10 % the kubelet ends pods.", next: "muster status w-1",
 		},
 		{
-			name: "DiskFull", fires: disk(80, 1),
+			name: "DiskFull", runbook: "emergencies disk", fires: disk(80, 1),
 			labels: "severity=warning instance=w-1 mountpoint=/", summary: "Of / on w-1, 1% are free. Below 10 % the kubelet ends pods.", next: "muster status w-1",
 		},
 		{
@@ -139,36 +139,36 @@ func alerts() []alert {
 			labels: "severity=warning instance=w-1", summary: "Of the memory of w-1, 4% are available.", next: "kubectl describe node w-1",
 		},
 		{
-			name: "CertificateExpires", fires: certificate("false", "3000"), silent: certificate("false", "10000"),
+			name: "CertificateExpires", runbook: "emergencies certificates", fires: certificate("false", "3000"), silent: certificate("false", "10000"),
 			labels: "severity=critical instance=w-1 ca=false path=/x.crt", summary: "/x.crt on w-1 was not renewed.", next: "muster certs status w-1",
 		},
 		{
-			name: "KubeletCertificateExpires", at: "15h", fires: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 0+1x900`}, silent: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 2x900`},
+			name: "KubeletCertificateExpires", runbook: "emergencies certificates", at: "15h", fires: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 0+1x900`}, silent: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 2x900`},
 			labels: "severity=critical instance=w-1", summary: "The kubelet of w-1 cannot renew its certificate.", next: "muster certs status w-1",
 		},
 		{
-			name: "CAExpires", fires: certificate("true", "30000000"), silent: certificate("true", "40000000"),
+			name: "CAExpires", runbook: "rotate-ca", fires: certificate("true", "30000000"), silent: certificate("true", "40000000"),
 			labels: "severity=warning instance=w-1 ca=true path=/x.crt", summary: "The CA /x.crt on w-1 expires within a year.", next: "muster certs rotate-ca",
 		},
 		{
-			name: "RenewalFails", at: "30h", fires: []string{`muster_renewal_errors{instance="w-1"} 2x1800`}, silent: []string{`muster_renewal_errors{instance="w-1"} 0x1800`},
+			name: "RenewalFails", runbook: "emergencies certificates", at: "30h", fires: []string{`muster_renewal_errors{instance="w-1"} 2x1800`}, silent: []string{`muster_renewal_errors{instance="w-1"} 0x1800`},
 			labels: "severity=warning instance=w-1", summary: "muster-renew cannot renew certificates of w-1.", next: "muster certs status w-1",
 		},
 		{
-			name: "BackupFails", fires: []string{`muster_backup_last_run_restorable{instance="cp-1"} 0x60`}, silent: []string{`muster_backup_last_run_restorable{instance="cp-1"} 1x60`},
+			name: "BackupFails", runbook: "backup-and-restore", fires: []string{`muster_backup_last_run_restorable{instance="cp-1"} 0x60`}, silent: []string{`muster_backup_last_run_restorable{instance="cp-1"} 1x60`},
 			labels: "severity=critical instance=cp-1", summary: "The latest backup of cp-1 cannot be restored, or was not created.", next: "muster backup list",
 		},
 		{
-			name: "BackupOld", at: "10h", fires: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_interval_seconds 14400x600`},
+			name: "BackupOld", runbook: "backup-and-restore", at: "10h", fires: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_interval_seconds 14400x600`},
 			silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_timestamp_seconds{instance="cp-2"} 18000x600`, `muster_backup_interval_seconds 14400x600`},
 			labels: "severity=critical", summary: "The newest backup that can be restored is 10h 0m 0s old.", next: "muster backup create",
 		},
 		{
-			name: "BackupMissing", at: "2h", silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x120`},
+			name: "BackupMissing", runbook: "backup-and-restore", at: "2h", silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x120`},
 			labels: "severity=critical", summary: "No control plane has a backup that can be restored.", next: "muster backup create",
 		},
 		{
-			name: "BackupNotCopied", fires: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 0x60`}, silent: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 1x60`},
+			name: "BackupNotCopied", runbook: "backup-and-restore", fires: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 0x60`}, silent: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 1x60`},
 			labels: "severity=warning instance=cp-1 target=copy-1", summary: "copy-1 lacks backups of cp-1.", next: "muster status",
 		},
 		{
@@ -229,6 +229,7 @@ type alert struct {
 	fires, silent []string // series
 	labels        string
 	summary, next string
+	runbook       string // the topic of muster help
 }
 
 // object is one of the file of promtool (docs/configuration/unit_testing_rules.md in Prometheus).
@@ -248,7 +249,11 @@ func (a alert) test(series []string, fires bool) object {
 			name, value, _ := strings.Cut(l, "=")
 			labels[name] = value
 		}
-		expected = append(expected, object{"exp_labels": labels, "exp_annotations": object{"summary": a.summary, "next": a.next}})
+		annotations := object{"summary": a.summary, "next": a.next}
+		if a.runbook != "" {
+			annotations["runbook"] = "muster help " + a.runbook
+		}
+		expected = append(expected, object{"exp_labels": labels, "exp_annotations": annotations})
 	}
 	at := a.at
 	if at == "" {

@@ -14,7 +14,7 @@ import (
 )
 
 const referenceHead = "# Commands\n\n<!-- Written from the help by `go test ./cmd/internal/cli -run TestReference -update`. -->\n\n" +
-	"The words `cluster` and `debug` after `muster` are optional. Results go to stdout and progress to stderr; `-o json` and `-o yaml` have\n" +
+	"Results go to stdout and progress to stderr; `-o json` and `-o yaml` have\n" +
 	"versioned schemas. See also the [exit codes](exit-codes.md).\n\n| command | |\n|---|---|\n"
 
 func TestReference(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"runtime/debug"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -89,7 +89,7 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "muster",
 		Short:         "Kubernetes on plain Linux machines, over SSH",
-		Long:          "Kubernetes on plain Linux machines, over SSH. The commands of `muster cluster` and `muster debug` also work without that word: `muster join w-3`.",
+		Long:          "Kubernetes on plain Linux machines, over SSH. `muster help topics` lists the pages of the manual. If a cluster is in trouble, start with `muster help emergencies`.",
 		Example:       "muster inventory new root@10.0.0.11 root@10.0.0.12 && muster init\nsource <(muster completion bash)",
 		Version:       version.Version,
 		SilenceErrors: true, SilenceUsage: true,
@@ -101,25 +101,44 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	root.SetErr(s.Err)
 	root.SetVersionTemplate("muster {{.Version}}\n")
 	console.AddGroup(root, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewApplyCommand(), clustercmd.NewUpgradeCommand(), clustercmd.NewRollbackCommand())
-	console.AddGroup(root, console.Reading, statuscmd.NewCheckCommand(), clustercmd.NewPlanCommand(), statuscmd.NewStatusCommand(), statuscmd.NewDriftCommand(), statuscmd.NewHistoryCommand(), newDebugCommand(), fleetcmd.NewUICommand())
-	console.AddGroup(root, console.Managing, newClusterCommand(), backupcmd.NewBackupCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
+	console.AddGroup(root, console.Reading, statuscmd.NewCheckCommand(), clustercmd.NewPlanCommand(), statuscmd.NewStatusCommand(), statuscmd.NewDriftCommand(), statuscmd.NewHistoryCommand(), fleetcmd.NewUICommand())
+	console.AddGroup(root, console.Managing, backupcmd.NewBackupCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
 	console.AddGroup(root, console.Local, inventorycmd.NewInventoryCommand(), addonscmd.NewAddonsCommand(), accesscmd.NewKubeconfigCommand(), bundlecmd.NewBundleCommand(), labcmd.NewLabCommand(), bundlecmd.NewVerifyCommand(), newVersionCommand())
-	root.SetHelpCommandGroupID(console.Local)
-	for _, c := range slices.Concat(newClusterCommand().Commands(), newDebugCommand().Commands()) {
-		if c.Name() != "init" {
-			c.Hidden, c.GroupID = true, ""
-			root.AddCommand(c)
-		}
-	}
+	root.SetHelpCommand(newHelpCommand())
+	lists := addOccasional(root, "More commands for hosts and the cluster:", newClusterCommand) + "\n\n" +
+		addOccasional(root, "Commands for problems with Services, pods or the network:", newDebugCommand)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if cmd.Name() == "apply" && strings.HasSuffix(err.Error(), "--dry-run") {
+			return fmt.Errorf("%w; `%s plan` shows what apply would change", err, cmd.Parent().CommandPath())
+		}
 		return fmt.Errorf("%w; `%s --help` lists the flags", err, cmd.CommandPath())
 	})
 	finish(root)
 	root.SetUsageTemplate(strings.NewReplacer(
 		".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", prose.Width),
 		"more information about a command", "details",
-	).Replace(root.UsageTemplate()))
+	).Replace(additionalCommands.ReplaceAllLiteralString(root.UsageTemplate(), lists)))
 	return root
+}
+
+// additionalCommands matches the table of commands without a group in cobra's template.
+var additionalCommands = regexp.MustCompile(`Additional Commands:.*\n.*?{{end}}{{end}}`)
+
+// addOccasional adds the commands of a group to the root, and returns their names below a title for the first help page, which
+// a line for each would double. They keep working with the name of the group before them.
+func addOccasional(root *cobra.Command, title string, newGroup func() *cobra.Command) string {
+	var names []string
+	for _, c := range newGroup().Commands() {
+		if c.Name() != "init" {
+			c.GroupID = ""
+			root.AddCommand(c)
+			names = append(names, c.Name())
+		}
+	}
+	group := newGroup()
+	group.Hidden = true
+	root.AddCommand(group)
+	return title + "\n  " + strings.Join(prose.Lines(strings.Join(names, ", "), prose.Width-2, ""), "\n  ")
 }
 
 func newClusterCommand() *cobra.Command {

@@ -75,7 +75,7 @@ func (e *PreflightError) Error() string {
 	if e.Fixed {
 		changed = "muster has put aside what it could"
 	}
-	return fmt.Sprintf("%s in the way; %s (--ignore CHECK turns one into a warning)", prose.Plural(e.Errors, "finding"), changed)
+	return fmt.Sprintf("%s failed; %s (--ignore CHECK turns one into a warning)", prose.Plural(e.Errors, "check"), changed)
 }
 
 // ExitCode is that of unfit hosts.

@@ -30,7 +30,7 @@ func Report(s console.Streams, r plan.Report, sent pool.Transfers) error {
 		t.AppendRow(table.Row{p.Phase, fmt.Sprintf("%.1fs", p.Begin.Seconds()), fmt.Sprintf("%.1fs", p.End.Seconds())})
 	}
 	t.Render()
-	_, err := fmt.Fprintf(s.Out, "%s changed something, %d were right; %s sent; %.1fs in all.\n%s",
+	_, err := fmt.Fprintf(s.Out, "%s changed, %d unchanged; %s sent; %.1fs in all.\n%s",
 		prose.Plural(r.Changed, "step"), r.Unchanged, prose.Bytes(sent.Sent), r.Took.Seconds(), sharedText(sent))
 	return err
 }

@@ -32,11 +32,11 @@ func NewStatusCommand() *cobra.Command {
 		Use:     "status [HOST...]",
 		Short:   "Show the health of the cluster and its hosts",
 		Example: "muster status\nmuster status w-1 -o yaml",
-		Long: "Show whether the cluster is healthy and would survive the loss of a control plane now, and how\n" +
-			"etcd, the API servers and the hosts are. Each service is probed. On each node a pod is started through the API,\n" +
-			"its log is read, and it connects to pods of other nodes, the API, DNS and a new Service.\n" +
-			"A controller and the scheduler are tested too. Each cause is printed once, with its symptoms below it.\n" +
-			"The exit code is 0 if all is well and 1 if not; docs/troubleshooting.md explains what is found.",
+		Long: "Show the health of the cluster, etcd, the API servers and the hosts, and whether the cluster would survive the loss of a control plane now.\n\n" +
+			"muster probes each service, and tests a controller and the scheduler. On each node it starts a test pod through the API and " +
+			"reads the pod's log. The pod connects to pods on other nodes, the API, DNS and a new Service.\n\n" +
+			"Each root cause is printed once, with its symptoms below it. The exit code is 0 if everything is " +
+			"healthy, and 1 otherwise. `muster help troubleshooting` explains the findings.",
 		SuggestFor: []string{"get", "health"},
 		RunE:       o.RunE(session.Visits, o.run),
 	}
@@ -121,7 +121,7 @@ func issueText(issue cluster.Issue) string {
 	if issue.Severity == diagnose.Warning {
 		about = "warning: " + about
 	}
-	text := render.FindingText(about, issue.Finding)
+	text := render.FindingText(about, issue.Finding) + render.Runbook(issue.Fault)
 	if len(issue.Symptoms) == 0 {
 		return text
 	}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/cmd/internal/cli/topics"
+)
+
+func newHelpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "help [COMMAND | TOPIC [SECTION]]", Short: "Show the help of a command, or a page of the manual", GroupID: console.Local,
+		Example: "  muster help topics\n  muster help emergencies quorum",
+		RunE:    runHelp, ValidArgsFunction: completeHelp,
+	}
+}
+
+func manualOf(root *cobra.Command) topics.Manual {
+	var commands []string
+	for _, c := range root.Commands() {
+		commands = append(append(commands, c.Name()), c.Aliases...)
+	}
+	return topics.New(commands)
+}
+
+func runHelp(help *cobra.Command, args []string) error {
+	manual := manualOf(help.Root())
+	c, _, err := help.Root().Find(args)
+	if err != nil || len(args) > 0 && !c.HasParent() {
+		text, err := manual.Text(args[0], strings.Join(args[1:], " "))
+		if err == nil {
+			_, err = io.WriteString(help.OutOrStdout(), text)
+		}
+		return err
+	}
+	c.InitDefaultHelpFlag()
+	c.InitDefaultVersionFlag()
+	err = c.Help()
+	if guide := c.Name() + "-guide"; slices.Contains(manual.Names(), guide) {
+		c.Printf("\nThe manual has more: `muster help %s`.\n", guide)
+	}
+	return err
+}
+
+func completeHelp(help *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	var names []string
+	if len(args) == 0 {
+		names = manualOf(help.Root()).Names()
+	}
+	if c, rest, err := help.Root().Find(args); err == nil && len(rest) == 0 {
+		for _, sub := range c.Commands() {
+			if sub.IsAvailableCommand() {
+				names = append(names, sub.Name())
+			}
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, begun) }), cobra.ShellCompDirectiveNoFileComp
+}

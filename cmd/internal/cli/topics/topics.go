@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package topics prints pages of the manual for a terminal.
+package topics
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/text"
+
+	"github.com/muster-project/muster/docs"
+	"github.com/muster-project/muster/internal/nearest"
+)
+
+// Index is the topic that lists the others.
+const Index = "topics"
+
+// Manual has the name of each page's topic, by the path of the page.
+type Manual map[string]string
+
+// New names the pages by their files. A page with the name of a command gets the suffix "-guide".
+func New(commands []string) Manual {
+	top, _ := fs.Glob(docs.Pages, "*.md") // the patterns are valid
+	below, _ := fs.Glob(docs.Pages, "*/*.md")
+	m := Manual{}
+	for _, file := range slices.Concat(top, below) {
+		m[file] = strings.TrimSuffix(path.Base(file), ".md")
+		if slices.Contains(commands, m[file]) {
+			m[file] += "-guide"
+		}
+	}
+	m["README.md"] = Index
+	return m
+}
+
+// Names returns all topics, sorted.
+func (m Manual) Names() []string { return slices.Sorted(maps.Values(m)) }
+
+// Text returns a page, or with a section only that one. A part of the section's heading is enough.
+func (m Manual) Text(topic, section string) (string, error) {
+	for file, name := range m {
+		if name == topic || "docs/"+file == topic {
+			return m.render(file, anchor(section))
+		}
+	}
+	hint := ""
+	if near := nearest.One(topic, m.Names()); near != "" {
+		hint = "did you mean " + near + "? "
+	}
+	return "", fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
+}
+
+func (m Manual) render(file, section string) (string, error) {
+	source, err := docs.Pages.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	p := page{m, file, source}
+	blocks := children(goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source)))
+	if section == "" {
+		return p.blocks(blocks, ""), nil
+	}
+	anchors := make([]string, len(blocks))
+	for i, b := range blocks {
+		if level(b) > 0 {
+			anchors[i] = anchor(p.inline(b))
+		}
+	}
+	first := slices.Index(anchors, section)
+	if first < 0 {
+		first = slices.IndexFunc(anchors, func(a string) bool { return strings.Contains(a, section) })
+	}
+	if first < 0 {
+		return "", fmt.Errorf("topic %s has no section %q; it has %s", m[file], section, strings.Join(strings.Fields(strings.Join(anchors, " ")), ", "))
+	}
+	end := first + 1
+	for end < len(blocks) && (level(blocks[end]) == 0 || level(blocks[end]) > level(blocks[first])) {
+		end++
+	}
+	return p.blocks(blocks[first:end], ""), nil
+}
+
+// level returns that of a heading, or 0 for other blocks.
+func level(n ast.Node) int {
+	if h, is := n.(*ast.Heading); is {
+		return h.Level
+	}
+	return 0
+}
+
+var punctuation = regexp.MustCompile(`[^\w -]`)
+
+// anchor returns the name by which links refer to a heading.
+func anchor(heading string) string {
+	return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
