@@ -12,8 +12,12 @@ import (
 	"github.com/muster-project/muster/cluster/internal/health"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/controlplane"
+	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
@@ -29,7 +33,14 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
 	quiet.Options.Events = func(Event) {}
 	s, err := quiet.observe(ctx)
-	d, _ := quiet.compare(ctx, s, err, Converge{})
+	d, err := quiet.compare(ctx, s, err, Converge{})
+	if host, f := s.lostKeysFinding(c.Inventory); f != nil {
+		found[host] = append(found[host], f)
+		return found
+	}
+	if refused, is := errors.AsType[*RefusedError](err); is {
+		found[refused.Host] = append(found[refused.Host], diagnose.About("", "apply-fails", "`muster apply` would refuse to run", refused.Error()))
+	}
 	for host, steps := range d.Drifted {
 		// Only backups read the copy of the inventory.
 		steps = slices.DeleteFunc(steps, func(text string) bool {
@@ -48,6 +59,41 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 		found[host] = append(found[host], f)
 	}
 	return found
+}
+
+// lostKeysFinding returns a control plane that lacks shared keys which no other one can supply, or a nil finding.
+func (s State) lostKeysFinding(inv inventory.Inventory) (host string, found *diagnose.Finding) {
+	for _, h := range inv.WithRole(inventory.ControlPlane) {
+		f := s.Facts[h.Name]
+		switch lost := lostKeys(f); {
+		case !f.Served && !f.Database:
+		case len(lost) == 0:
+			return "", nil
+		default:
+			host = h.Name
+			found = diagnose.About("", "keys-lost", "keys of the cluster are missing or damaged below /etc/kubernetes: "+strings.Join(lost, ", "))
+		}
+	}
+	return host, found
+}
+
+// objects is health.Sources.Objects.
+func (c *Cluster) objects(known map[string]facts.Facts) []string {
+	if c.Artifacts == nil || c.Options.Need != NeedAll {
+		return nil
+	}
+	whole := phases.Cluster{Inventory: c.Inventory.Indexed(), Artifacts: c.Artifacts, Facts: known}
+	own, _ := controlplane.Phase{}.Plan(whole) // `muster apply` reports the errors
+	dns, _ := coredns.Phase{}.Plan(whole)
+	var paths []string
+	for _, t := range slices.Concat(own, dns) {
+		for _, s := range t.Steps {
+			if o, is := s.(step.Object); is {
+				paths = append(paths, o.Path+"/"+o.Name)
+			}
+		}
+	}
+	return paths
 }
 
 // failedRuns finds the hosts whose last change is a new inventory that has failed, and can be undone.

@@ -62,6 +62,7 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	hosts := query.ReadOnly{Pool: c.Pool}
 	from := sources(c.Inventory, hosts)
 	from.Differences = c.differences
+	from.Objects = c.objects
 	return health.Look(ctx, c.Inventory, hosts, from)
 }
 

@@ -2,4 +2,4 @@
 
 package diagnose
 
-var ProbeFaults = probeFaults
+var ChainFaults, ProbeFaults = faults, probeFaults

@@ -93,7 +93,7 @@ func found(name, says string, evidence ...string) *Finding {
 }
 
 // Faults returns the table of this package.
-func Faults() FaultTable { return slices.Clone(faults) }
+func Faults() FaultTable { return slices.Concat(faults, probeFaults) }
 
 var faults = FaultTable{
 	{"host-unreachable", "host", "a node is NotReady and its pods are being replaced",
@@ -123,7 +123,7 @@ var faults = FaultTable{
 	{"unit-down", "unit", "a part of the cluster does not run after a reboot, an update or a manual change",
 		"read the lines above, correct the cause, then run `muster apply`; `journalctl -u UNIT` has more"},
 	{"disk-full", "unit", "pods stay in ContainerCreating or are evicted; units restart again and again",
-		"free space on that disk; `df -h` and `du -xsh /var/*` show where it went"},
+		"free space on that disk; `df -h` and `du -xsh /var/*` show what uses it. The node accepts pods again five minutes later, or after `systemctl restart kubelet`"},
 	{"balancer-silent", "balancer", "a node becomes NotReady although all API servers run",
 		"`systemctl restart muster-balancer` (open connections stay); `journalctl -u muster-balancer` has more"},
 	{"api-none-ready", "balancer", "kubelet, flanneld and muster-proxier report errors for https://127.0.0.1:7443",

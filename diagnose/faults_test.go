@@ -159,7 +159,7 @@ func TestFaults(t *testing.T) {
 		})
 	}
 	if !t.Failed() {
-		page := append(diagnosetest.Document(t, preface, diagnose.Faults(), said), "\n## Further findings of muster status\n\nSUBJECT stands for the unit, directory or node that the finding names.\n"...)
+		page := append(diagnosetest.Document(t, preface, diagnose.ChainFaults, said), "\n## Further findings of muster status\n\nSUBJECT stands for the unit, directory or node that the finding names.\n"...)
 		for _, f := range diagnose.ProbeFaults {
 			page = fmt.Appendf(page, "\n### %s\n\n**You see:** %s.\n\n**Do:** %s.\n", f.Name, f.Symptom, f.Remedy)
 		}

@@ -36,7 +36,7 @@ type Examination struct {
 
 // About returns a finding for a fault of this package. The subject may be empty.
 func About(subject, fault, says string, evidence ...string) *Finding {
-	f := slices.Concat(faults, probeFaults).Found(fault, says, evidence...)
+	f := Faults().Found(fault, says, evidence...)
 	f.Subject = subject
 	f.Remedy = strings.ReplaceAll(f.Remedy, "SUBJECT", subject)
 	return f
@@ -56,10 +56,15 @@ func Failing(ctx context.Context, on *host.Host, unit string, err error) *Findin
 var probeFaults = FaultTable{
 	{"quorum-lost", "etcd", "kubectl does not answer after most control planes have lost their disks",
 		"`muster etcd recover HOST` continues the cluster with the data of this host; then run `muster replace` for each of the others. A restore would lose all writes since its backup"},
+	{"quorum-down", "etcd", "kubectl does not answer while most control planes are unreachable",
+		"start those machines, and the quorum returns by itself. Only if they are lost for good, `muster etcd recover HOST` continues the cluster with the data of this host"},
 	{"node-unlisted", "host", "`kubectl get nodes` shows a NotReady node that the inventory does not have",
 		"add the host to the inventory again and repair it; if its machine is gone, run `muster remove --dead SUBJECT`"},
 	{"host-check", "host", "the next boot or `muster apply` fails, or pods of one host do",
 		"`muster check HOST` shows the check and its remedy"},
+	{"keys-lost", "host", "the control plane does not start after a restart, and `muster apply` refuses to run",
+		"put the files back as `muster help backup-and-restore lost-keys` shows; then run `muster apply`"},
+	{"apply-fails", "host", "`muster apply` fails or refuses to run", "correct what the message names; `muster plan` repeats the test"},
 	{"last-run", "host", "a host has not worked since `muster apply` failed",
 		"`muster undo` restores the state before that run; then correct the inventory"},
 	{"drift", "host", "a file, unit or object that muster manages was changed or deleted",

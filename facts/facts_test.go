@@ -146,19 +146,24 @@ func TestGatherOwnCluster(t *testing.T) {
 // A host that was cut off while it copied the keys, or before etcd wrote an entry, has
 // none of them for others to rely on.
 func TestGatherWhatOthersRelyOn(t *testing.T) {
+	const block = "-----BEGIN A-----\n-----END A-----\n"
 	w := typical(t)
 	w.Write(facts.ClusterFile, 0o644, "cluster: demo\nhost: cp-1\n")
 	w.Write("/var/lib/etcd/member/snap/db", 0o600, "")
 	for _, ca := range pki.CAs() {
-		w.Write(templates.PKIDir+"/"+ca.KeyFile(), 0o600, "key")
-		w.Write(templates.PKIDir+"/"+ca.CertFile(), 0o644, "certificate")
+		w.Write(templates.PKIDir+"/"+ca.KeyFile(), 0o600, block)
+		w.Write(templates.PKIDir+"/"+ca.CertFile(), 0o644, block)
 	}
 	if got := facts.Gather(t.Context(), w.Host); got.Signs || got.Database {
 		t.Errorf("cut off: signs %t, database %t", got.Signs, got.Database)
 	}
 	w.Write(templates.RestoringPath, 0o600, "")
 	w.Write("/var/lib/etcd/member/wal/0.wal", 0o600, "")
-	w.Write(templates.PKIDir+"/"+pki.ServiceAccounts.KeyFile(), 0o600, "key")
+	w.Write(templates.PKIDir+"/"+pki.ServiceAccounts.KeyFile(), 0o600, "")
+	if got := facts.Gather(t.Context(), w.Host); got.Signs || !slices.Equal(got.LostKeys, []string{"sa.key"}) {
+		t.Errorf("with an empty key: signs %t, lost %q", got.Signs, got.LostKeys)
+	}
+	w.Write(templates.PKIDir+"/"+pki.ServiceAccounts.KeyFile(), 0o600, block)
 	if got := facts.Gather(t.Context(), w.Host); !got.Signs || !got.Database || !got.Restoring {
 		t.Errorf("complete: signs %t, database %t, restoring %t", got.Signs, got.Database, got.Restoring)
 	}

@@ -5,6 +5,7 @@ package facts
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,12 +14,13 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
-	"go.yaml.in/yaml/v3"
 )
 
 // controlPlane finds out which parts of the cluster's control plane are here. The
@@ -84,13 +86,23 @@ func (g gatherer) sharedKeys(controllers string) {
 		if ca == pki.ServiceAccounts { // its public key follows from the private one
 			files = files[:1]
 		}
-		missing := slices.DeleteFunc(files, func(file string) bool { return g.exists(templates.PKIDir + "/" + file) })
+		missing := slices.DeleteFunc(files, func(file string) bool { return g.hasPEM(templates.PKIDir + "/" + file) })
 		g.facts.Signs = g.facts.Signs && len(missing) == 0
 		// Clusters of kubeadm and of early versions have yet to get a CA for kubelets.
 		if hadKeys && (ca != pki.KubeletServing || strings.Contains(controllers, ca.KeyFile())) {
 			g.facts.LostKeys = append(g.facts.LostKeys, missing...)
 		}
 	}
+}
+
+// hasPEM reports whether a file exists, and was neither emptied nor overwritten with other text. One that cannot be read may be intact.
+func (g gatherer) hasPEM(path string) bool {
+	text, err := os.ReadFile(g.host.Path(path))
+	if err != nil {
+		return g.exists(path)
+	}
+	block, _ := pem.Decode(text)
+	return block != nil
 }
 
 // rotation finds the CAs that are being replaced.

@@ -235,7 +235,7 @@ func keySamples() []sample {
 				"only the key arrived":  func(w world) { w.Remove(caCert) },
 				"other cluster":         func(w world) { w.Upstream.NewCA(pki.Kubernetes) },
 			},
-			hopeless: []string{"certificate truncated", "other cluster"},
+			hopeless: []string{"other cluster"},
 			silence:  func(w world) { w.Upstream.Fail = errSilent },
 		},
 		{

@@ -4,6 +4,7 @@ package step
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"os"
 	"path"
 	"strings"
@@ -44,13 +45,25 @@ func NoteDone(h *host.Host, s Step) {
 
 func noteWritten(h *host.Host, name string) {
 	note := h.Path(writtenPath(name))
+	_ = os.Remove(note + linkSuffix)
 	if !isFile(h.Path(name)) {
 		_ = os.Remove(note)
+		if isLink(h, name) {
+			_ = os.WriteFile(note+linkSuffix, nil, 0o600)
+		}
 		return
 	}
 	if sum, err := contentSum(h, name); err == nil && os.MkdirAll(h.Path(writtenDir), 0o700) == nil {
 		_ = os.WriteFile(note, []byte(sum), 0o600)
 	}
+}
+
+// linkSuffix is that of the empty note of a link.
+const linkSuffix = ".link"
+
+func isLink(h *host.Host, name string) bool {
+	_, err := os.Readlink(h.Path(name))
+	return err == nil
 }
 
 // writtenSum returns the contentSum that a file had when a step wrote it; "" if that is not known.
@@ -129,15 +142,22 @@ func lastExecuted(h *host.Host, s Step) (last time.Time) {
 	return last
 }
 
-// Edited reports whether a file that a step has written was changed or deleted. Certificates and keys, which services
-// renew, only have to exist.
+// Edited reports whether a file or a link that a step has written was changed or deleted. Certificates and keys, which
+// services renew, only have to be in PEM.
 func Edited(h *host.Host, name string) bool {
-	if strings.HasPrefix(name, "/run/") || writtenSum(h, name) == "" {
+	if strings.HasPrefix(name, "/run/") {
 		return false
 	}
-	if strings.Contains(name, "/pki/") {
-		info, err := os.Stat(h.Path(name))
-		return err != nil || info.Size() == 0
+	file := writtenSum(h, name) != ""
+	switch {
+	case !file && !mayExist(h, writtenPath(name)+linkSuffix):
+		return false
+	case strings.Contains(name, "/pki/"):
+		text, _ := os.ReadFile(h.Path(name))
+		block, _ := pem.Decode(text)
+		return block == nil
+	case file:
+		return isEdited(h, name)
 	}
-	return isEdited(h, name)
+	return !isLink(h, name)
 }

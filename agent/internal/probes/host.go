@@ -4,6 +4,7 @@ package probes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -33,7 +34,11 @@ func disks(h *host.Host, present []services.Service) *diagnose.Finding {
 			continue
 		}
 		if err := unix.Access(h.Path(dir), unix.W_OK); err != nil {
-			return diagnose.About(dir, "disk-read-only", fmt.Sprintf("%s cannot be written: %v", dir, err))
+			f := diagnose.About(dir, "disk-read-only", fmt.Sprintf("%s cannot be written: %v", dir, err))
+			if errors.Is(err, unix.EPERM) { // access(2)
+				f.Remedy = "`chattr -i " + dir + "` on HOST removes its immutable flag"
+			}
+			return f
 		}
 		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree || stat.Files > 0 && stat.Ffree == 0 {
 			return diagnose.About(dir, "disk-full", "the file system of "+dir+" is full")
@@ -62,6 +67,9 @@ func upstream(h *host.Host) *diagnose.Finding {
 }
 
 func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
+	if err := allServersDead(h); err != nil {
+		return diagnose.Node{}, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return kube.Read[diagnose.Node](host.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))

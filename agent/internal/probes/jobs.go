@@ -12,12 +12,14 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/muster-project/muster/agent/approver"
 	"github.com/muster-project/muster/agent/reconciler"
 	"github.com/muster-project/muster/agent/renewal"
+	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/cri"
 	"github.com/muster-project/muster/etcd"
@@ -52,7 +54,7 @@ var jobs = map[string]job{
 	templates.VIPService:               {try: virtualAddresses, failure: "api.vip accepts no connection"},
 	templates.AddressesService:         {try: reads(as("addresses"), kube.Pods+"?limit=1"), failure: "it cannot read the pods that need addresses"},
 	templates.BackupTimer:              {try: canStart(templates.BackupService, templates.BackupConfigPath), failure: "the next backup cannot start", fault: "backup-fails"},
-	templates.BalancerService:          {try: reads(asKubelet, "/version"), failure: "it relays no request to an API server"},
+	templates.BalancerService:          {try: relays, failure: "it relays no request to an API server"},
 	templates.ShimService:              {try: succeeds(templates.BinDir+"/containerd-shim-muster-v2", "status"), failure: "it does not answer"},
 	templates.ContainerdService:        {try: servesCRI, failure: "its CRI does not work"},
 	templates.KubeletService:           {try: answers(fmt.Sprintf("http://127.0.0.1:%d/healthz", services.KubeletHealthPort)), failure: "its health check fails"},
@@ -81,6 +83,23 @@ func reads(as host.Credentials, path string) attempt {
 		_, err := host.Reader(ctx, h.API, as)(path)
 		return err
 	}
+}
+
+func relays(ctx context.Context, h *host.Host) error {
+	if err := allServersDead(h); err != nil {
+		return err
+	}
+	return reads(asKubelet, "/version")(ctx, h)
+}
+
+// allServersDead returns an error if the balancer reaches no API server. It would hold a request until one starts.
+func allServersDead(h *host.Host) error {
+	status, _ := readJSON[balancer.Status](h, templates.BalancerStatusPath) // the request decides without it
+	alive := func(s balancer.ServerStatus) bool { return s.State != balancer.Dead }
+	if len(status.Servers) == 0 || h.Now().Sub(status.Written) > time.Minute || slices.ContainsFunc(status.Servers, alive) {
+		return nil
+	}
+	return fmt.Errorf("%s: %s", status.Servers[0].Address, status.Servers[0].Reason)
 }
 
 func succeeds(argv ...string) attempt {
@@ -125,7 +144,7 @@ func handshake(ctx context.Context, h *host.Host, to netip.AddrPort, config *tls
 	return nil
 }
 
-func readJSON[T templates.VIP | renewal.Plan | reconciler.Report](h *host.Host, path string) (value T, err error) {
+func readJSON[T templates.VIP | renewal.Plan | reconciler.Report | balancer.Status](h *host.Host, path string) (value T, err error) {
 	text, err := os.ReadFile(h.Path(path))
 	if err != nil {
 		return value, err

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
@@ -35,6 +37,31 @@ func (l *look) readFacts(ctx context.Context, names []string) {
 		ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 		defer cancel()
 		l.facts, _ = hosts.Facts(ctx, names) // a host that returns none has failed its probes too
+	}
+}
+
+// findObjects marks a control plane as edited if an object is missing. Programs that have a watch notice a deleted role only later.
+func (l *look) findObjects(ctx context.Context) {
+	agents, ok := l.hosts.(query.Getter)
+	i := slices.IndexFunc(l.cluster.Hosts, func(h inventory.Host) bool {
+		_, serves := l.servers[h.Name]
+		return serves
+	})
+	if !ok || i < 0 || l.sources.Objects == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	defer cancel()
+	var requests errgroup.Group
+	requests.SetLimit(8)
+	for _, path := range l.sources.Objects(l.facts) {
+		requests.Go(func() error {
+			_, err := agents.Get(ctx, l.cluster.Hosts[i].Name, l.cluster.AsAdmin(), path)
+			return err
+		})
+	}
+	if requests.Wait() != nil {
+		l.examined[i].Edited = true
 	}
 }
 
@@ -71,6 +98,15 @@ func (l *look) addLostQuorum() {
 	}
 	if survivor, f := LostQuorum(l.status.Etcd.Members, known); f != nil {
 		l.host(survivor).found(f)
+		return
+	}
+	for _, h := range l.status.Hosts {
+		if !h.Asked {
+			known[h.Name] = facts.Facts{}
+		}
+	}
+	if survivor, f := LostQuorum(l.status.Etcd.Members, known); f != nil {
+		l.host(survivor).found(diagnose.About("", "quorum-down", "etcd has no quorum, because too many of its hosts are unreachable"))
 	}
 }
 

@@ -19,9 +19,9 @@ var (
 	// intended are faults that a person wants so, or that only limit the test.
 	intended = []string{"node-cordoned", "other-release", "other-version", "pods-untested", "work-untested", "kubelet-untested"}
 	// suspects are warnings, unless they can explain an error.
-	suspects = []string{"host-check", "conntrack-full", "last-run", "drift"}
+	suspects = []string{"host-check", "conntrack-full", "keys-lost", "last-run", "drift"}
 	// warnings explain nothing.
-	warnings = []string{"dns-upstream", "addon-down"}
+	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down"}
 	// aside are faults and units that are not on the way of a user's request.
 	aside = []string{
 		"backup-fails", "renewal", "certificates-end", "version-skew", "node-unlisted", "api-cut-off",
@@ -163,7 +163,7 @@ func (p placed) reaches(f placed, noAPI bool) bool {
 		return f.Fault != "host-unreachable"
 	case p.Fault == f.Fault && p.Subject == f.Subject:
 		return false
-	case server && (noAPI || p.Subject == Objects || p.Fault == "last-run" || f.Fault == "renewal"):
+	case server && (noAPI || p.Subject == Objects || p.Fault == "last-run" || p.Fault == "keys-lost" || f.Fault == "renewal"):
 		return f.Fault != "unit-down" || noAPI
 	}
 	return f.in(traffic) && f.Subject == "" && p.Severity == diagnose.Error

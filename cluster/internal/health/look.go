@@ -39,6 +39,8 @@ type Sources struct {
 	Mark func(ctx context.Context, host string) error
 	// Differences returns findings about drift, and about failed runs on the named hosts. It may be nil.
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
+	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
+	Objects func(map[string]facts.Facts) []string
 }
 
 const (
@@ -101,7 +103,10 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	var others sync.WaitGroup
 	installed := l.installed()
 	others.Go(func() { unreached = l.unreachedKubelets(ctx, kubelets) })
-	others.Go(func() { l.readFacts(ctx, installed) })
+	others.Go(func() {
+		l.readFacts(ctx, installed)
+		l.findObjects(ctx)
+	})
 	l.tryAsUser(ctx, aims, true)
 	others.Wait()
 	l.registered()
@@ -112,9 +117,9 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 		members = l.status.Etcd.Members
 	}
 	l.status.Unlisted = query.Unlisted(inv, l.nodes, members)
+	l.addProbes()
 	l.explain(ctx, aims)
 	l.explainVersions()
-	l.addProbes()
 	l.addChecks()
 	l.addLostQuorum()
 	l.addUnlisted()

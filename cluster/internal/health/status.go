@@ -3,6 +3,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -121,6 +122,7 @@ func (h *Host) found(f *diagnose.Finding) {
 	if f != nil && !slices.ContainsFunc(h.Findings, func(have diagnose.Finding) bool { return have.Says == f.Says }) {
 		own := *f
 		own.Remedy = strings.ReplaceAll(f.Remedy, " HOST", " "+h.Name) // in commands, which can then be copied
+		own.Remedy = strings.ReplaceAll(own.Remedy, "-u UNIT", "-u "+cmp.Or(f.Subject, "UNIT"))
 		h.Findings = append(h.Findings, own)
 	}
 }

@@ -3,6 +3,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube"
@@ -47,11 +49,14 @@ func KubectlCommand(inv inventory.Inventory, args ...string) []string {
 func Get(ctx context.Context, inv inventory.Inventory, control []string, r Runner, path string) ([]byte, error) {
 	return First(ctx, control, func(ctx context.Context, name string) ([]byte, error) {
 		// kubectl takes a second to start, and works without muster-node.
+		var answered error
 		if agents, ok := r.(Getter); ok {
 			if out, err := agents.Get(ctx, name, phases.Cluster{Inventory: inv}.AsAdmin(), path); err == nil {
 				return out, nil
 			} else if errtree.Has[*protocol.TooLongError](err) {
 				return nil, fmt.Errorf("%w: %w", kube.ErrTooLarge, err)
+			} else if errtree.Has[*protocol.RemoteError](err) {
+				answered = err
 			}
 		}
 		// One request: `get nodes` first asks what the API server has.
@@ -59,6 +64,9 @@ func Get(ctx context.Context, inv inventory.Inventory, control []string, r Runne
 		var exit *remote.ExitError
 		if errors.As(err, &exit) && exit.Code == CommandNotFound {
 			err = errors.New("there is no cluster on it: `muster init` installs one")
+			if _, unmarked := r.Run(ctx, name, "test", "-e", facts.ClusterFile); unmarked == nil { // only kubectl is missing
+				err = cmp.Or(answered, err)
+			}
 		} else if exit != nil {
 			exit.Cmd = "kubectl on " + name // its options would hide the reason
 		} else if errors.Is(err, ssh.ErrTooLong) {
