@@ -5,8 +5,12 @@
 package scenarios
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"math/rand/v2"
+	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,36 +22,53 @@ import (
 
 var (
 	campaignSeed    = flag.Uint64("seed", 1, "of the faults and changes that TestCampaign draws")
-	campaignFaults  = flag.Int("faults", 12, "how many faults TestCampaign draws")
-	campaignChanges = flag.Int("changes", 3, "how many harmful changes TestCampaign draws")
+	campaignFaults  = flag.Int("faults", 30, "how many faults TestCampaign draws")
+	campaignChanges = flag.Int("changes", 5, "how many harmful changes TestCampaign draws")
 )
 
 type campaign struct {
 	*user
 	nodes    []string
+	whole    string // the inventory with all machines
 	image    string // of the judge's application
 	outcomes map[string]int
+	// broken is set while the cluster has not recovered from a fault, so that later results would mean nothing.
+	broken bool
 }
 
+// newCampaign leaves w-2 out. Each node costs as much CPU time as the others, and only changes need two workers.
 func newCampaign(t *testing.T, name string) *campaign {
 	machines := lab.Standard(1, 2, 0, 1536)
 	machines[0].Roles = []string{"control-plane", "etcd", "worker"} // which gets the image of the sample
-	c := &campaign{user: newUser(t, lab.Spec{Name: name, Machines: machines}), nodes: []string{"cp-1", "w-1", "w-2"}, outcomes: map[string]int{}}
+	c := &campaign{user: newUser(t, lab.Spec{Name: name, Machines: machines}), nodes: []string{"cp-1", "w-1"}, outcomes: map[string]int{}}
+	c.whole = c.file(t)
+	first, _, _ := strings.Cut(c.whole, "  - name: w-2\n")
+	must(t, os.WriteFile(c.inventory, []byte(first), 0o600))
 	c.muster(t, "init")
 	c.muster(t, "sample")
 	c.image = c.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
-	c.kubectl(t, "delete", "service", "hello")
-	must(t, c.judge(t))
+	c.kubectl(t, "delete", "service,deployment", "hello")
+	must(t, c.judge(t.Context(), t))
 	if found := c.report(t); len(found.causes) > 0 {
 		t.Fatalf("an undisturbed cluster has findings:\n%s", found.text)
 	}
 	return c
 }
 
+func (c *campaign) addSecondWorker(t *testing.T) {
+	must(t, os.WriteFile(c.inventory, []byte(c.whole), 0o600))
+	c.nodes = append(c.nodes, "w-2")
+	c.muster(t, "apply")
+	c.muster(t, "sample")
+	c.kubectl(t, "delete", "service,deployment", "hello")
+}
+
 // TestHealth has the cases of status and of the gate that the campaign does not generate.
 func TestHealth(t *testing.T) {
 	c := newCampaign(t, "e2e-health")
+	c.addSecondWorker(t)
 	t.Run("restrictions are no fault", c.restricted)
+	t.Run("a busy cluster is green", c.busy)
 	t.Run("new name servers", c.newNameServers)
 	t.Run("CoreDNS keeps its memory", c.moreMemory)
 	t.Run("a setting that acts late", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "kubelet: {maxPods: 1}"}) })
@@ -61,37 +82,80 @@ func TestHealth(t *testing.T) {
 
 // TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful changes.
 func TestCampaign(t *testing.T) {
-	c := newCampaign(t, "e2e-campaign")
-	defer func() { t.Logf("seed %d: %v", *campaignSeed, c.outcomes) }()
-	random := rand.New(rand.NewPCG(*campaignSeed, 0))
+	newCampaign(t, "e2e-campaign").draw(t, *campaignSeed, *campaignFaults, *campaignChanges)
+}
+
+// TestShortCampaign is the part of the campaign that CI has time for.
+func TestShortCampaign(t *testing.T) {
+	c := newCampaign(t, "e2e-short")
+	c.draw(t, 1, 3, 0)
+	c.draw(t, 2, 3, 1)
+}
+
+// draw runs numbered subtests. A seed always has the same order, so -run can repeat one of them.
+func (c *campaign) draw(t *testing.T, seed uint64, faults, changes int) {
+	defer func() { t.Logf("after seed %d: %v", seed, c.outcomes) }()
+	run := func(name string, test func(*testing.T)) {
+		t.Run(strings.NewReplacer("/", "_", "\n", " ").Replace(name), test)
+		if c.broken {
+			t.Fatal("the cluster has not recovered")
+		}
+	}
 	damages := c.damages(t)
 	t.Logf("the plan leads to %d faults", len(damages))
-	name := strings.NewReplacer("/", "_", "\n", " ").Replace
-	for _, d := range drawByKind(random, damages, *campaignFaults) {
-		t.Run(name(d.name), func(t *testing.T) { c.damage(t, d) })
+	shuffle(rand.New(rand.NewPCG(seed, 0)), damages)
+	for i, group := range grouped(damages[:min(faults, len(damages))]) {
+		run(fmt.Sprintf("faults %03d %s", i, group[0].name), func(t *testing.T) { c.damage(t, group...) })
 	}
-	changes := harmfulChanges()
-	for _, i := range rand.New(rand.NewPCG(*campaignSeed, 1)).Perm(len(changes))[:min(*campaignChanges, len(changes))] {
-		t.Run(name("change "+changes[i].yaml+changes[i].dropIn), func(t *testing.T) { c.harm(t, changes[i]) })
+	if changes > 0 {
+		c.addSecondWorker(t)
+	}
+	all := harmfulChanges()
+	for i, k := range rand.New(rand.NewPCG(seed, 1)).Perm(len(all))[:min(changes, len(all))] {
+		run(fmt.Sprintf("change %02d %s%s", i, all[k].yaml, all[k].dropIn), func(t *testing.T) { c.harm(t, all[k]) })
 	}
 }
 
-// drawByKind draws from units, files, ports and the other kinds in turn, as most damages are those of files.
-func drawByKind(random *rand.Rand, all []damage, n int) []damage {
-	random.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
-	drawn, turn := map[string]int{}, map[string]int{}
+// shuffle draws without replacement. A fault with a reboot, which takes as long as several others, has a fifteenth of their weight.
+func shuffle(random *rand.Rand, all []damage) {
+	keys := map[string]float64{}
 	for _, d := range all {
-		kind := strings.Fields(d.name)[1]
-		turn[d.name] = drawn[kind]
-		drawn[kind]++
+		keys[d.name] = random.ExpFloat64()
+		if d.reboot {
+			keys[d.name] *= 15
+		}
 	}
-	slices.SortStableFunc(all, func(a, b damage) int { return turn[a.name] - turn[b.name] })
-	return all[:min(n, len(all))]
+	slices.SortFunc(all, func(a, b damage) int { return cmp.Compare(keys[a.name], keys[b.name]) })
 }
 
-func (c *campaign) count(t *testing.T, outcome string) {
-	t.Log("outcome: " + outcome)
-	c.outcomes[outcome]++
+// These guess which faults the judge will not notice. A wrong guess only costs time; see campaign.damage.
+var (
+	readAtStart = regexp.MustCompile(` (file|object|image|sysctl) | disabled$`)
+	usedByPods  = regexp.MustCompile(`/(runc|.*shim-muster-v2|bridge|host-local|portmap|bandwidth|muster-node|cluster|pki/ca.crt|kube-dns|coredns|.*to-kubelet|nodes/.*) |ip_forward|pause|:coredns`)
+)
+
+// grouped puts up to eight faults together that have one host and different targets, and probably have no effect yet.
+func grouped(all []damage) (groups [][]damage) {
+	latent := func(d damage) bool {
+		return !d.reboot && readAtStart.MatchString(d.name) && !usedByPods.MatchString(d.name)
+	}
+	target := func(d damage) string { return path.Base(strings.Fields(d.name)[2]) } // also of links to it
+	for _, d := range all {
+		i := slices.IndexFunc(groups, func(g []damage) bool {
+			return latent(g[0]) && g[0].host == d.host && len(g) < 8 && !slices.ContainsFunc(g, func(other damage) bool { return target(other) == target(d) })
+		})
+		if i >= 0 && latent(d) {
+			groups[i] = append(groups[i], d)
+		} else {
+			groups = append(groups, []damage{d})
+		}
+	}
+	return groups
+}
+
+func (c *campaign) count(t *testing.T, n int, outcome string) {
+	t.Logf("outcome: %d: %s", n, outcome)
+	c.outcomes[outcome] += n
 }
 
 // healthReport is the output of `muster status` as a person reads it.
@@ -112,81 +176,10 @@ func (c *campaign) report(t *testing.T) healthReport {
 	return found
 }
 
-// remedyCommand matches a remedy that begins with a command of muster, or with one for a host.
-var remedyCommand = regexp.MustCompile("next: `(?:muster ((?:apply|undo)[^`]*)`|(systemctl [^`]*)` on (\\S+))")
-
-func (c *campaign) damage(t *testing.T, d damage) {
-	if out, err := c.hosts.Run(t.Context(), d.host, d.inject); err != nil {
-		if d.named != "" { // unlike a generated fault, a known one always applies
-			t.Fatalf("inject the fault: %v %s", err, out)
-		}
-		t.Skipf("this machine cannot have the fault: %v %s", err, out)
-	}
-	defer c.release(t, d)
-	if d.reboot {
-		must(t, c.hosts.Reboot(t.Context(), d.host))
-		c.becomesGreen(t, time.Minute)
-	}
-	found := c.report(t)
-	t.Log(found.text)
-	if !strings.Contains(strings.Join(found.causes, " "), d.named) {
-		t.Errorf("status does not say %q", d.named)
-	}
-	if found.green {
-		if err := c.judge(t); err != nil && c.report(t).green {
-			c.count(t, "falsely green")
-			t.Fatalf("status is green, and the judge fails: %v", err)
-		} else if err == nil {
-			c.count(t, "no effect, or healed by itself")
-			return
-		}
-		found = c.report(t) // the fault has taken effect meanwhile
-	}
-	if len(found.causes) == 0 {
-		t.Fatal("status is not green, and has no remedy")
-	}
-	// An object belongs to no host.
-	if hosts, _, _ := strings.Cut(found.causes[0], ":"); !strings.Contains(hosts, d.host) && !strings.Contains(d.name, " object ") {
-		t.Errorf("the first cause is on %s, and the fault on %s", hosts, d.host)
-	}
-	c.heal(t, found.causes[0])
-}
-
-// heal runs the remedy of a cause if that is a command.
-func (c *campaign) heal(t *testing.T, cause string) {
-	command := remedyCommand.FindStringSubmatch(cause)
-	switch {
-	case command == nil:
-		c.count(t, "named, with a remedy by hand")
-		return
-	case command[1] != "":
-		t.Log(c.run(t, "muster", "", append(strings.Fields(command[1]), "--yes")...))
-	default:
-		c.on(t, command[3], command[2])
-	}
-	if found := c.becomesGreen(t, time.Minute); !found.green {
-		c.count(t, "not healed")
-		t.Fatalf("the first remedy has not healed the cluster:\n%s", found.text)
-	}
-	must(t, c.judge(t))
-	c.count(t, "healed by the first remedy")
-}
-
 func (c *campaign) becomesGreen(t *testing.T, within time.Duration) healthReport {
 	for deadline := time.Now().Add(within); ; time.Sleep(3 * time.Second) {
 		if found := c.report(t); found.green || time.Now().After(deadline) {
 			return found
 		}
-	}
-}
-
-// release leaves a healthy cluster for the next fault. A kubelet reports disk pressure for five minutes after its end.
-func (c *campaign) release(t *testing.T, d damage) {
-	if d.release != "" {
-		c.on(t, d.host, d.release)
-	}
-	c.muster(t, "apply", "--yes")
-	if found := c.becomesGreen(t, 7*time.Minute); !found.green {
-		t.Fatalf("the cluster has not recovered:\n%s", found.text)
 	}
 }

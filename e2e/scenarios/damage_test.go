@@ -8,7 +8,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
@@ -21,9 +24,13 @@ import (
 type damage struct {
 	name string
 	host string
+	path string // of the file, or of the directory with a final slash; it may be empty
 	// inject and release are shell commands for the host. release is what an operator does by hand, and may be empty.
+	// It may run twice.
 	inject, release string
-	reboot          bool
+	// advice is a regular expression for a cause whose remedy describes release. It may be empty.
+	advice string
+	reboot bool
 	// named is a text that `muster status` has to print, even if the judge would pass. It may be empty.
 	named string
 }
@@ -35,7 +42,7 @@ func kubectlOnHost(args string) string {
 	return fmt.Sprintf(adminKubectl, as.CA, as.Cert, as.Key) + args
 }
 
-// damages returns the product of what the cluster's plan manages, and of what can happen to that. w-2 is like w-1.
+// damages returns the product of what the cluster's plan manages, and of what can happen to that.
 func (c *campaign) damages(t *testing.T) []damage {
 	opened, err := cluster.Open(c.inventory, cluster.Options{DryRun: true})
 	must(t, err)
@@ -46,9 +53,6 @@ func (c *campaign) damages(t *testing.T) []damage {
 	for _, task := range forecast.Plan.Tasks {
 		for _, s := range task.Steps {
 			for _, d := range damagesOf(s) {
-				if task.About() == "w-2" {
-					continue
-				}
 				d.host = task.Host
 				d.name = task.Host + " " + d.name
 				if d.reboot {
@@ -61,7 +65,21 @@ func (c *campaign) damages(t *testing.T) []damage {
 			}
 		}
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b damage) int { return cmp.Compare(a.name, b.name) })
+	all := slices.SortedFunc(maps.Values(byName), func(a, b damage) int { return cmp.Compare(a.name, b.name) })
+	return c.withExistingPaths(t, all)
+}
+
+// withExistingPaths leaves out the files and directories that a plan names and the host does not have.
+func (c *campaign) withExistingPaths(t *testing.T, all []damage) []damage {
+	paths := map[string]string{}
+	for _, d := range all {
+		paths[d.host] += " " + d.path
+	}
+	existing := map[string][]string{}
+	for host, list := range paths {
+		existing[host] = strings.Fields(c.on(t, host, "for p in "+list+"; do case $p in */) test -d $p;; *) test -f $p;; esac && echo $p; done; true"))
+	}
+	return slices.DeleteFunc(all, func(d damage) bool { return d.path != "" && !slices.Contains(existing[d.host], d.path) })
 }
 
 // damagesOf sets reboot for the damages that outlive one.
@@ -114,28 +132,37 @@ func frozen(unit string) damage {
 
 func blocked(network string, port int) damage {
 	const rule = `nft 'add table inet damage; add chain inet damage in { type filter hook input priority -10; }; add rule inet damage in %s dport %d drop'`
-	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft delete table inet damage"}
+	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft 'add table inet damage; delete table inet damage'", advice: "remove the rule"}
 }
 
 func readOnly(dir string) damage {
-	return damage{name: "directory " + dir + " read-only", inject: "chattr +i " + dir, release: "chattr -i " + dir}
+	return damage{name: "directory " + dir + " read-only", path: dir + "/", inject: "chattr +i " + dir, release: "chattr -i " + dir}
 }
 
+// directoryDamages fill the file system of the directory. Lab machines have two.
 func directoryDamages(dir string) []damage {
-	fill := fmt.Sprintf("test -d %[1]s && { fallocate -l $(df -B1 --output=avail %[1]s | tail -n 1) %[1]s/damage; true; }", dir)
-	return []damage{readOnly(dir), {name: "directory " + dir + " full", inject: fill, release: "rm -f " + dir + "/damage"}}
+	top := "/var"
+	if strings.HasPrefix(dir, "/run/") {
+		top = "/run"
+	}
+	return []damage{readOnly(dir), {
+		name: "directory " + top + " full", advice: "free space",
+		inject:  fmt.Sprintf("fallocate -l $(df -B1 --output=avail %[1]s | tail -n 1) %[1]s/damage; true", top),
+		release: fmt.Sprintf("if rm %s/damage; then systemctl restart kubelet; fi", top),
+	}}
 }
 
 // fileDamages keep the file, as an operator would have to get a lost key from a backup.
 func fileDamages(path string) []damage {
-	aside := fmt.Sprintf("f=%s; test -f $f && mv $f /root/damaged", path)
-	replace := aside + " && printf '%s' >$f && chmod --reference=/root/damaged $f && chown --reference=/root/damaged $f"
-	release := fmt.Sprintf(`f=%s; if test ! -s $f || test "$(head -c 9 $f)" = 'damaged{'; then mv /root/damaged $f; fi`, path)
-	return []damage{
-		{name: "file " + path + " deleted", inject: aside, release: release, reboot: true},
-		{name: "file " + path + " emptied", inject: fmt.Sprintf(replace, ""), release: release, reboot: true},
-		{name: "file " + path + " changed", inject: fmt.Sprintf(replace, "damaged{"), release: release, reboot: true},
+	names := fmt.Sprintf("f=%s; kept=/root/%s; ", path, strings.ReplaceAll(path, "/", "_"))
+	aside := names + "mode=$(stat -Lc %a $f) && owner=$(stat -Lc %u:%g $f) && mv $f $kept"
+	const attributes = " && chmod $mode $f && chown $owner $f"
+	release := names + `if test ! -s $f || test "$(head -c 9 $f)" = 'damaged{'; then mv $kept $f; fi; rm -f $kept`
+	var all []damage
+	for what, inject := range map[string]string{"deleted": aside, "emptied": aside + " && touch $f" + attributes, "changed": aside + " && printf 'damaged{' >$f" + attributes} {
+		all = append(all, damage{name: "file " + path + " " + what, path: path, inject: inject, release: release, advice: regexp.QuoteMeta(filepath.Base(path)) + ".*put the files back", reboot: true})
 	}
+	return all
 }
 
 // knownDamages are those that no step leads to, or that have to be named although no request fails yet.
@@ -146,16 +173,16 @@ func knownDamages() []damage {
 	}
 	return []damage{
 		on("w-1", frozen("muster-shim.service"), "muster-shim.service is frozen"),
-		on("w-1", damage{name: "logs read-only", inject: "mount --bind -o ro /var/log /var/log", release: "umount -l /var/log"}, "/var/log cannot be written"),
+		on("w-1", damage{name: "logs read-only", inject: "mount --bind -o ro /var/log /var/log", release: "umount -l /var/log; true", advice: "make the directory writable"}, "/var/log cannot be written"),
 		on("cp-1", damage{name: "backups emptied", inject: "truncate -s 0 /var/lib/muster-backup/*.backup"}, "cannot be restored"),
-		on("w-2", damage{name: "forwarding dropped", inject: "iptables -P FORWARD DROP", release: "iptables -P FORWARD ACCEPT"}, "check forwarding"),
+		on("w-2", damage{name: "forwarding dropped", inject: "iptables -P FORWARD DROP", release: "iptables -P FORWARD ACCEPT", advice: "FORWARD"}, "check forwarding"),
 		on("cp-1", damage{name: "CoreDNS deleted", inject: kubectlOnHost("-n kube-system delete deployment/coredns service/kube-dns")}, "deployments/coredns"),
 		on("w-1", damage{
-			name: "DNS address taken", release: "ip link delete nodelocaldns",
+			name: "DNS address taken", release: "ip link delete nodelocaldns; true", advice: "remove the address",
 			inject: "ip link add nodelocaldns up type dummy && ip address add 10.96.0.10/32 dev nodelocaldns",
 		}, "nodelocaldns has this address"),
 		on("w-2", damage{
-			name: "routes hidden", release: "ip route flush type blackhole",
+			name: "routes hidden", release: "ip route flush type blackhole", advice: "remove what hides",
 			inject: "ip route add blackhole $(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/24$/, 25, $1); print $1 }')",
 		}, "has no route"),
 		on("cp-1", blocked("tcp", 7445), "renew its certificates"),

@@ -33,6 +33,19 @@ func (c *campaign) restricted(t *testing.T) {
 	c.exits(t, 0, "quota", "status")
 }
 
+// busy has a process use all the CPU time that it gets on each node, while the judge starts and deletes pods.
+func (c *campaign) busy(t *testing.T) {
+	for _, node := range c.nodes {
+		c.on(t, node, "systemd-run --collect --unit=busy --slice=kubepods-besteffort --property=RuntimeMaxSec=10min sh -c 'while :; do :; done'")
+		defer c.on(t, node, "systemctl stop busy")
+	}
+	for range 2 {
+		if found, _ := c.judged(t, 0); !found.green || len(found.causes) > 0 {
+			t.Error(found.text)
+		}
+	}
+}
+
 func (c *campaign) newNameServers(t *testing.T) {
 	for _, node := range c.nodes {
 		c.on(t, node, "echo nameserver 10.77.0.2 >>/etc/resolv.conf")
@@ -58,7 +71,7 @@ func (c *campaign) undoneWithoutOperator(t *testing.T) {
 		_, err := c.hosts.Run(t.Context(), "w-1", "sleep 3; journalctl -u 'muster-trial-*' | grep restored")
 		return err
 	})
-	must(t, c.judge(t))
+	must(t, c.judge(t.Context(), t))
 	c.exits(t, 0, "automatic undo", "history")
 	c.muster(t, "apply", "--yes")
 }

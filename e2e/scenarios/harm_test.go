@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // harmfulChange is a valid part of an inventory that breaks the program to which it is passed on.
@@ -32,15 +33,18 @@ func harmfulChanges() []harmfulChange {
 	add("arguments: {kube-scheduler: {%s}}", "master: https://127.0.0.1:1")
 	add("arguments: {kubelet: {%s}}", "image-credential-provider-config: /missing")
 	add("kubelet: {%s}", "maxPods: 1", "podPidsLimit: 1", "enableDebuggingHandlers: false", "runtimeRequestTimeout: 1ms", "contentType: text/plain",
-		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'")
+		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'",
+		"cpuManagerPolicy: static", "memoryManagerPolicy: Static", "resolvConf: /missing")
+	add("modules: [%s]", "missing")
 	add("scheduler: {%s}", "profiles: [{schedulerName: other}]", "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
-	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10")
-	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`,
+	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10", "net.ipv4.ip_default_ttl: 1")
+	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`, `path: /etc/hosts.deny, content: "ALL: ALL\n"`,
 		`path: /etc/cni/net.d/00-a.conflist, content: '{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}'`)
 	const images, runtime = `[plugins."io.containerd.cri.v1.images"`, `[plugins."io.containerd.cri.v1.runtime"`
 	for _, text := range []string{
 		images + ".registry.mirrors.\"docker.io\"]\nendpoint = [\"https://cache.invalid\"]",
 		images + ".pinned_images]\nsandbox = \"missing.invalid/pause:1\"",
+		images + "]\nsnapshotter = \"missing\"",
 		runtime + ".cni]\nconf_dir = \"/run/missing\"",
 		runtime + ".cni]\nbin_dirs = [\"/missing\"]",
 		runtime + "]\ndrain_exec_sync_io_timeout = \"never\"",
@@ -59,6 +63,7 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	for _, w := range workers {
 		c.on(t, w, "touch /run/before-change")
 	}
+	t.Log("injected at " + time.Now().Format(time.TimeOnly))
 	former := c.file(t)
 	c.edit(t, "\nhosts:\n", "\n"+change.yaml+"\nhosts:\n")
 	if r := c.run(t, "muster", "", "inventory", "check"); r.code != 0 {
@@ -75,15 +80,16 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	if r.code != 0 && len(reached) > 1 {
 		t.Errorf("the change has reached %q", reached)
 	}
-	if err := c.judge(t); err != nil {
+	if err := c.judge(t.Context(), t); err != nil {
+		c.broken = true
 		t.Fatalf("the cluster is left broken: %v", err)
 	}
 	switch {
 	case r.code == 0:
-		c.count(t, "harmless")
+		c.count(t, 1, "harmless")
 	case strings.Contains(r.stderr, "taking the change back"):
-		c.count(t, "taken back")
+		c.count(t, 1, "taken back")
 	default:
-		c.count(t, "refused")
+		c.count(t, 1, "refused")
 	}
 }

@@ -50,8 +50,8 @@ spec: {selector: {app: %[1]s}, ports: [{port: 8080}]}
 
 // judge deploys an application with a pod on each node. Each pod resolves its new Service, connects to it and to the next
 // pod, and has its log read. At last the newest backup is opened.
-func (c *campaign) judge(t *testing.T) error {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+func (c *campaign) judge(ctx context.Context, t *testing.T) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	kubectl := func(want string, args ...string) (string, error) {
 		var last result
@@ -63,12 +63,12 @@ func (c *campaign) judge(t *testing.T) error {
 			if r.stdout+r.stderr != "" {
 				last = r
 			}
-			time.Sleep(time.Second)
+			time.Sleep(time.Second / 2)
 		}
 		return "", fmt.Errorf("kubectl %s: %s%s", strings.Join(args, " "), last.stdout, last.stderr)
 	}
 	name := "judge-" + strings.ToLower(rand.Text()[:6])
-	defer c.run(t, "kubectl", "", "delete", "deployments,services", "-l", "judge", "--wait=false", "--request-timeout=10s")
+	defer c.run(t, "kubectl", "", "delete", "deployments,services", "-l", "judge", "--wait=false", "--request-timeout=3s")
 	_, created := kubectl("", "apply", "--validate=false", "-f", c.fileWith(t, fmt.Sprintf(judgeApplication, name, c.image, len(c.nodes))))
 	_, ready := kubectl("", "rollout", "status", "deployment/"+name)
 	list, err := kubectl("", "get", "pods", "-l", "app="+name, "--field-selector=status.phase=Running", "-o", "jsonpath={range .items[*]}{.metadata.name}={.status.podIP} {end}")
@@ -84,7 +84,10 @@ func (c *campaign) judge(t *testing.T) error {
 		_, logged := kubectl("GET /dial", "logs", pod)
 		err = cmp.Or(err, logged)
 	}
-	return cmp.Or(err, c.openBackup(t))
+	if err != nil {
+		return err
+	}
+	return c.openBackup(t)
 }
 
 // openBackup does what docs/backup.md describes for age, zstd and tar.
