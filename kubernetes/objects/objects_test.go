@@ -47,9 +47,11 @@ items:
 
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"kind: Pod\nmetadata: {name: x}\n": "document 1: no apiVersion",
-		"a: [\n":                           "document 1: yaml: ",
-		"\n---\n- a\n":                     "document 1: ",
+		"kind: Pod\nmetadata: {name: x}\n":                                           "document 1: no apiVersion",
+		"apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n":         "it is a kustomization",
+		"apiVersion: v1\nkind: A\nmetadata: {name: a}\ndepth: {{ .Values.depth }}\n": "document 1: ",
+		"a: [\n":       "document 1: yaml: ",
+		"\n---\n- a\n": "document 1: ",
 		"kind: List\nitems: [{kind: Pod, apiVersion: v1}]\n": "document 1: item 1: no apiVersion",
 	} {
 		if _, err := objects.Parse(text); err == nil || !strings.HasPrefix(err.Error(), want) {
