@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
 )
 
 // process is a command that runs on a machine. It is the machine as the agent sees it: its units, programs,
@@ -129,7 +131,9 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 	case protocol.OpPod: // which the model has as an address only
 		return w.Value(diagnose.Pod{Addresses: []netip.Addr{h.Address}})
 	case protocol.OpExamine:
-		return w.Value(h.examine())
+		found := h.examine()
+		found.Edited = found.Edited || h.edited(templates.PKIDir) || h.edited(templates.BinDir)
+		return w.Value(found)
 	case protocol.OpPodCreate, protocol.OpTestService:
 		return h.createForTest(r, w)
 	case protocol.OpPodEnter, protocol.OpTrial: // the model has no processes in pods or in transient units
@@ -155,6 +159,12 @@ func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Wri
 		return v, nil
 	})
 	return h.agent.Handle(ctx, r, w)
+}
+
+// edited reports whether a file or a link in a directory was overwritten.
+func (h handler) edited(dir string) bool {
+	entries, _ := os.ReadDir(h.Root + dir) // it is missing before the install
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return step.Edited(&host.Host{Root: h.Root}, dir+"/"+e.Name()) })
 }
 
 // ownFacts replaces the facts that are those of the real machine.

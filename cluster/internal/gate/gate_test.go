@@ -29,6 +29,8 @@ type world struct {
 	// fails reports whether a host fails its one probe.
 	fails func(w *world, host string) bool
 	keep  string
+	// servers makes the hosts three control planes.
+	servers bool
 
 	mu              sync.Mutex
 	changed, undone []string
@@ -99,6 +101,13 @@ func (w *world) run(ctx context.Context) string {
 		c.Facts[name] = facts.Facts{Arch: []string{"amd64", "arm64"}[i/10], Installed: []string{"kubelet.service"}}
 		c.Plan.Tasks = append(c.Plan.Tasks, plan.Task{Host: name, Phase: "kubelet", Lane: plan.Workers, Disrupts: true, Steps: step.List{step.File{Path: "/a"}}})
 	}
+	if w.servers {
+		c.Plan.Tasks, c.Plan.Slots[plan.Workers] = c.Plan.Tasks[:3], plan.Slots{Max: 1}
+		for i := range c.Plan.Tasks {
+			c.Plan.Tasks[i].Phase = "control-plane"
+			c.Inventory.Hosts[i].Roles = []inventory.Role{inventory.ControlPlane}
+		}
+	}
 	c.Inventory.Network.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}
 	g, running := gate.New(ctx, c)
 	runner := plan.Runner{Gate: g, Events: g.Event, Agent: func(_ context.Context, host string) (plan.Agent, error) { return machine{w, host}, nil }}
@@ -149,6 +158,16 @@ func TestAChangedHostIsNoWitness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{fails: func(w *world, h string) bool { return len(w.changed) == 20 && w.has(h) }}
 		if says := w.run(t.Context()); len(w.undone) < 2 || !strings.Contains(says, "`muster undo` restores") {
+			t.Errorf("undone %q: %s", w.undone, says)
+		}
+	})
+}
+
+// The first control plane becomes the leader while the last one restarts.
+func TestAHarmfulLeaderIsTakenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{servers: true, fails: func(w *world, _ string) bool { return len(w.changed) == 3 && w.has("w-00") }}
+		if says := w.run(t.Context()); !strings.Contains(says, "w-00, w-01, w-02: taken back, and works again") {
 			t.Errorf("undone %q: %s", w.undone, says)
 		}
 	})

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fakefleet_test
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/templates"
+)
+
+// These faults fail no probe, and would stop the next boot.
+func TestStatusWarnsOfLatentFaults(t *testing.T) {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1})
+	f := changing{fleet, t}
+	f.must(err)
+	defer f.Close()
+	_, err = f.Reach(t.Context(), cluster.Converge{})
+	f.must(err)
+	for name, want := range map[string]string{
+		templates.PKIDir + "/front-proxy-ca.key": "keys-lost",
+		templates.PKIDir + "/scheduler.crt":      "drift",
+		templates.BinDir + "/kube-scheduler":     "drift",
+	} {
+		file := f.Machines[0].Root + name
+		f.must(errors.Join(os.Rename(file, file+".kept"), os.WriteFile(file, []byte("damaged"), 0o600)))
+		c, err := f.Cluster(false)
+		f.must(err)
+		st, err := c.Status(t.Context())
+		if issues := st.Issues(); err != nil || !slices.ContainsFunc(issues, func(i cluster.Issue) bool { return i.Fault == want }) {
+			t.Errorf("%s: %+v, %v", name, issues, err)
+		}
+		c.Close()
+		f.must(os.Rename(file+".kept", file))
+	}
+}
