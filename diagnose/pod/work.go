@@ -16,11 +16,14 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 )
 
-// The objects of TryWork. No node matches the pod, which meets the restricted Pod Security Standard.
+// The objects of TryWork. The pod meets the restricted Pod Security Standard. It fits any node, so that the scheduler runs
+// all its plugins and extenders, and never starts, as its volume does not exist.
 const (
 	workMetadata = `"metadata": {"name": %[1]q, "labels": {"` + testLabel + `": "true"}}`
-	workSpec     = `"spec": {"nodeSelector": {"` + testLabel + `": %[1]q}, "automountServiceAccountToken": false, "containers": [{
-		"name": "test", "image": "muster.invalid/none:0", "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}}, ` + restricted + `}]}`
+	workSpec     = `"spec": {"tolerations": [{"operator": "Exists"}], "terminationGracePeriodSeconds": 0, "volumes": [{"name": "none", "configMap": {"name": %[1]q}}],
+"automountServiceAccountToken": false, "containers": [{
+		"name": "test", "image": "muster.invalid/none:0", "imagePullPolicy": "Never", "volumeMounts": [{"name": "none", "mountPath": "/none"}],
+"resources": {"requests": {"cpu": "0", "memory": "0"}, "limits": {"cpu": "10m", "memory": "16Mi"}}, ` + restricted + `}]}`
 	restricted = `"securityContext": {
 		"runAsNonRoot": true, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}`
 	workPod        = `{"apiVersion": "v1", "kind": "Pod", ` + workMetadata + `, ` + workSpec + `}`
@@ -38,8 +41,8 @@ const actTime = 45 * time.Second
 const retryTime = 15 * time.Second
 
 // TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
-// ReplicaSet and a Deployment without replicas have to be stored and seen by their controllers, and the scheduler has to find that a
-// pod fits no node. No container runs, and the objects are deleted.
+// ReplicaSet and a Deployment without replicas have to be stored and seen by their controllers, and the scheduler has to bind a
+// pod, or find that it fits no node. No container runs, and the objects are deleted.
 func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
@@ -121,7 +124,7 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 	type acted struct {
 		Status struct {
 			ObservedGeneration int
-			Conditions         []struct{}
+			Conditions         []struct{ Reason, Message string }
 		}
 	}
 	object, err := kube.Read[acted](host.Reader(ctx, w.host.API, w.as), a.collection+"/"+name)
@@ -130,6 +133,11 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 		return err.Error()
 	case object.Status.ObservedGeneration == 0 && len(object.Status.Conditions) == 0:
 		return "a new " + a.kind + " gets no status"
+	}
+	for _, c := range object.Status.Conditions {
+		if c.Reason == "SchedulerError" {
+			return c.Message
+		}
 	}
 	return ""
 }

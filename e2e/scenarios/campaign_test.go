@@ -89,7 +89,9 @@ func TestCampaign(t *testing.T) {
 func TestShortCampaign(t *testing.T) {
 	c := newCampaign(t, "e2e-short")
 	c.draw(t, 1, 3, 0)
-	c.draw(t, 2, 3, 1)
+	c.draw(t, 2, 2, 0)
+	c.addSecondWorker(t)
+	c.harm(t, harmfulChange{yaml: "scheduler: {extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]}"})
 }
 
 // draw runs numbered subtests. A seed always has the same order, so -run can repeat one of them.

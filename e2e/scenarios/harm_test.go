@@ -27,7 +27,7 @@ func harmfulChanges() []harmfulChange {
 		}
 	}
 	add("arguments: {kube-apiserver: {%s}}", "audit-webhook-config-file: /missing", "egress-selector-config-file: /missing", "tracing-config-file: /missing",
-		"runtime-config: apps/v1=false", "runtime-config: discovery.k8s.io/v1=false", "request-timeout: 1ms", "kubelet-timeout: 1ns", "api-audiences: other")
+		"runtime-config: apps/v1=false", "runtime-config: discovery.k8s.io/v1=false", "request-timeout: 1ms", "runtime-config: coordination.k8s.io/v1=false", "api-audiences: other")
 	add("arguments: {kube-controller-manager: {%s}}", `controllers: "*,-replicaset"`, `controllers: "*,-endpointslice"`, `controllers: "*,-deployment"`,
 		"concurrent-replicaset-syncs: 0", "master: https://127.0.0.1:1", "kube-api-content-type: text/plain")
 	add("arguments: {kube-scheduler: {%s}}", "master: https://127.0.0.1:1")
