@@ -34,6 +34,11 @@ type fields = map[string]any
 func Parse(text string) ([]Object, error) {
 	all, err := decode(text)
 	written, located := asWritten(text)
+	if hasWrongKeys(located) { // kubectl would silently take the last of two objects without a separator
+		err = located
+	} else if located == nil && len(all) != len(written) { // kubectl does not know all separators and encodings of YAML
+		all, err = decode(joined(written))
+	}
 	if err != nil {
 		return nil, explain(text, cmp.Or(located, err))
 	}

@@ -59,3 +59,16 @@ func TestParseRefuses(t *testing.T) {
 		}
 	}
 }
+
+// An object that is dropped without an error would be pruned from the cluster.
+func TestParseDropsNoObject(t *testing.T) {
+	const a, b = "apiVersion: v1\nkind: A\nmetadata: {name: a}\n", "{apiVersion: v1, kind: B, metadata: {name: b}}\n"
+	for _, text := range []string{a + "--- " + b, strings.ReplaceAll(a+"---\n"+b, "\n", "\r"), b + "---\n" + a} {
+		if all, err := objects.Parse(text); len(all) != 2 {
+			t.Errorf("%q: %d objects, %v", text, len(all), err)
+		}
+	}
+	if _, err := objects.Parse(a + a); err == nil {
+		t.Error("two objects without a separator are accepted")
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/yamlerror"
 )
 
@@ -66,4 +67,16 @@ func add(all []Object, node *yaml.Node) ([]Object, error) {
 	}
 	text, err := yaml.Marshal(node)
 	return append(all, Object{h.APIVersion, h.Kind, h.Metadata.Namespace, h.Metadata.Name, string(text)}), err
+}
+
+// hasWrongKeys reports whether an error of asWritten is about a key that is repeated or has the wrong type.
+func hasWrongKeys(err error) bool { return errtree.Has[*yaml.TypeError](err) }
+
+// joined returns one text with all objects.
+func joined(all []Object) string {
+	var text strings.Builder
+	for _, o := range all {
+		text.WriteString("---\n" + o.YAML)
+	}
+	return text.String()
 }
