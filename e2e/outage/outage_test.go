@@ -35,7 +35,7 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	case !strings.Contains(r.URL.Path, "history") && r.Method != http.MethodPost:
 		return answer(http.StatusOK, "{}")
 	}
-	time.Sleep(time.Millisecond)
+	time.Sleep(time.Millisecond) // on the clock of synctest, so that calls have an order
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Method == http.MethodGet {
@@ -73,7 +73,7 @@ func TestLostWriteIsFoundAfterLaterOnes(t *testing.T) {
 				s.mu.Lock()
 				event()
 				s.mu.Unlock()
-				time.Sleep(2 * historyPause)
+				time.Sleep(2 * historyPause) // on the clock of synctest: each client writes in this state
 			}
 			w.Stop()
 			if err := w.Lost(t.Context()); (err != nil) != setBack {
@@ -102,6 +102,10 @@ func TestOutage(t *testing.T) {
 		w.Stop()
 		if err := w.Lost(t.Context()); err != nil {
 			t.Error(err)
+		}
+		s.stored = configMap{}
+		if err := w.Lost(t.Context()); err == nil {
+			t.Error("an older state went unnoticed")
 		}
 	})
 }

@@ -43,7 +43,11 @@ func (c *campaign) damageTogether(t *testing.T, group []damage) bool {
 	d, applied := group[0], false
 	defer func() { c.release(t, group, applied) }()
 
-	found, works := c.judged(t, time.Duration(min(len(group)-1, 1))*15*time.Second)
+	var grace time.Duration
+	if len(group) > 1 { // only a group needs the judge's result when status is red
+		grace = 15 * time.Second
+	}
+	found, works := c.judged(t, grace)
 	// A host that has just booted may still be starting its services.
 	for begun := time.Now(); d.reboot && !found.green && !d.explainedBy(found.first()) && time.Since(begun) < time.Minute; {
 		found, works = c.judged(t, 0)
@@ -60,13 +64,13 @@ func (c *campaign) damageTogether(t *testing.T, group []damage) bool {
 	if hosts, _, _ := strings.Cut(found.first(), ":"); !strings.Contains(hosts, d.host) && !strings.Contains(d.name, " object ") {
 		t.Errorf("the first cause is on %q, and the fault on %s", hosts, d.host)
 	}
-	outcome := "a warning, healed "
+	outcome := "an error, healed "
+	if found.green {
+		outcome = "a warning, healed "
+	}
 	how, applied, err := c.follow(t, group, found.first())
-	for begun := time.Now(); err == nil && !found.green; {
-		outcome = "an error, healed "
-		if found, _ = c.judged(t, 0); !found.green && time.Since(begun) > 90*time.Second {
-			err = fmt.Errorf("the first remedy has not healed the cluster:\n%s", found.text)
-		}
+	if err == nil {
+		err = c.awaitHealed(t)
 	}
 	if err != nil {
 		c.count(t, len(group), "not healed")
@@ -77,6 +81,19 @@ func (c *campaign) damageTogether(t *testing.T, group []damage) bool {
 	}
 	c.count(t, len(group), outcome+how)
 	return true
+}
+
+// awaitHealed waits until the judge passes, and status has neither an error nor a warning.
+func (c *campaign) awaitHealed(t *testing.T) error {
+	for deadline := time.Now().Add(time.Minute); ; {
+		found, _ := c.judged(t, 0)
+		if found.green && len(found.causes) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("the first remedy has not healed the cluster:\n%s", found.text)
+		}
+	}
 }
 
 // inject returns the faults that the machine can have.
@@ -112,14 +129,14 @@ func (c *campaign) inject(t *testing.T, group []damage) (injected []damage) {
 }
 
 // judged runs `muster status` beside the judge, and ends the test if status is falsely green. Once status has found an error,
-// the judge has only the patience left.
-func (c *campaign) judged(t *testing.T, patience time.Duration) (found healthReport, works bool) {
+// the judge is cancelled after the grace period.
+func (c *campaign) judged(t *testing.T, grace time.Duration) (found healthReport, works bool) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var asked sync.WaitGroup
 	asked.Go(func() {
 		if found = c.report(t); !found.green {
-			time.AfterFunc(patience, cancel)
+			time.AfterFunc(grace, cancel)
 		}
 	})
 	err := c.judge(ctx, t)
@@ -185,14 +202,12 @@ func (c *campaign) repair(t *testing.T, group []damage) {
 	c.on(t, group[0].host, script)
 }
 
-// release leaves a healthy cluster for the next fault.
+// release leaves a healthy cluster for the next fault. After a remedy with `muster apply`, awaitHealed has checked that.
 func (c *campaign) release(t *testing.T, group []damage, applied bool) {
 	c.broken = true
 	c.repair(t, group)
 	if !applied || t.Failed() {
 		c.muster(t, "apply", "--yes")
-	}
-	if t.Failed() {
 		if found := c.becomesGreen(t, 2*time.Minute); !found.green {
 			t.Fatal(found.text)
 		}

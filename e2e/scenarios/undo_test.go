@@ -70,7 +70,7 @@ func (u *user) savedAndUndone(t *testing.T) {
 	u.on(t, "w-1", "cp "+config+" /root/config && echo '# mine' >>"+config)
 	u.exits(t, 8, "w-1: file "+config+": what it overwrites has changed", "apply", file)
 	u.on(t, "w-1", "cp /root/config "+config)
-	u.exits(t, 0, " changed, ", "apply", file)
+	u.exits(t, 0, " steps changed, ", "apply", file)
 	if got := state(); got != "300000 99 edge gpu" {
 		t.Errorf("after the run: %s", got)
 	}

@@ -69,6 +69,9 @@ func (s suite) list(ctx context.Context, root string) ([]test, error) {
 			inputs[p.Module.Path] = p.Module.Version
 			continue
 		}
+		if p.ImportPath == p.Module.Path+"/docs" { // it embeds the page with the results, which would outdate themselves
+			continue
+		}
 		for _, name := range slices.Concat(p.GoFiles, p.SFiles, p.HFiles, p.EmbedFiles) {
 			paths = append(paths, path.Join(strings.TrimPrefix(p.ImportPath, p.Module.Path+"/"), name))
 		}
