@@ -33,11 +33,11 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
 	quiet.Options.Events = func(Event) {}
 	s, err := quiet.observe(ctx)
-	d, err := quiet.compare(ctx, s, err, Converge{})
 	if host, f := s.lostKeysFinding(c.Inventory); f != nil {
 		found[host] = append(found[host], f)
 		return found
 	}
+	d, err := quiet.compare(ctx, s, err, Converge{})
 	if refused, is := errors.AsType[*RefusedError](err); is {
 		found[refused.Host] = append(found[refused.Host], diagnose.About("", "apply-fails", "`muster apply` would refuse to run", refused.Error()))
 	}

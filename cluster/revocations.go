@@ -49,7 +49,6 @@ func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 		}
 	}
 	present := union(nodes, s.memberNames(c.Inventory))
-	slices.Sort(present)
 	c.Reused = make(map[string]time.Time)
 	for _, r := range s.Revocations {
 		if _, is := slices.BinarySearch(present, r.Node); is {

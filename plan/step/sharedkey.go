@@ -5,6 +5,7 @@ package step
 import (
 	"bytes"
 	"context"
+	"encoding/pem"
 	"fmt"
 	"os"
 
@@ -77,9 +78,11 @@ func (s SharedKey) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
-	own, _ := os.ReadFile(h.Path(s.KeyPath)) // if it fits, only the certificate is damaged
+	own, _ := os.ReadFile(h.Path(s.KeyPath)) // a missing key belongs to no certificate
 	have, err := os.ReadFile(h.Path(s.CertPath))
-	if _, renewed := pki.CompareCAs(have, cert); err == nil && !s.belongs(cert, own, h) && !renewed && !bytes.Equal(have, cert) {
+	block, _ := pem.Decode(have)
+	damaged := block == nil && s.belongs(cert, own, h)
+	if _, renewed := pki.CompareCAs(have, cert); err == nil && !damaged && !renewed && !bytes.Equal(have, cert) {
 		return fmt.Errorf("%s is of another cluster than the other control planes' %s: muster never replaces a CA by itself; `muster reset` this host first",
 			s.CertPath, s.CA.CertFile())
 	}

@@ -82,7 +82,7 @@ func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding
 		return f
 	}
 	j := jobs[unit]
-	err := repeat(limited, h, j.try, patience(h, unit))
+	err := repeat(limited, h, j.try, retryPeriod(h, unit))
 	if err == nil {
 		return nil
 	}
@@ -92,9 +92,9 @@ func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding
 	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
 }
 
-// patience returns how long a probe that fails at once is repeated. A service that has just started needs time to listen.
+// retryPeriod returns how long a probe that fails at once is repeated. A service that has just started needs time to listen.
 // systemd creates the link at each start of a service (unit_export_invocation_id in src/core/unit.c).
-func patience(h *host.Host, unit string) time.Duration {
+func retryPeriod(h *host.Host, unit string) time.Duration {
 	link, err := os.Lstat(h.Path("/run/systemd/units/invocation:" + unit))
 	if err != nil || h.Now().Sub(link.ModTime()) > timeout {
 		return 3 * time.Second
@@ -103,7 +103,7 @@ func patience(h *host.Host, unit string) time.Duration {
 }
 
 // repeat returns the last error that the end of ctx has not caused.
-func repeat(ctx context.Context, h *host.Host, try attempt, patience time.Duration) error {
+func repeat(ctx context.Context, h *host.Host, try attempt, period time.Duration) error {
 	last := fmt.Errorf("no answer within %s", timeout)
 	begun := time.Now()
 	for {
@@ -114,7 +114,7 @@ func repeat(ctx context.Context, h *host.Host, try attempt, patience time.Durati
 		if ctx.Err() == nil {
 			last = err
 		}
-		if time.Since(begun) > patience || !poll.Sleep(ctx, time.Second/2) {
+		if time.Since(begun) > period || !poll.Sleep(ctx, time.Second/2) {
 			return last
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
+	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -153,15 +154,16 @@ func (g *Gate) takeBack(ctx context.Context) map[string]string {
 
 // takeBackServers undoes the run on the control planes that have passed, one at a time. A controller manager or a scheduler
 // shows a harmful setting only once it is the leader, which it becomes while a later host is changed.
+// It restarts no member of etcd, as the member of the host that still fails may be down.
 func (g *Gate) takeBackServers(ctx context.Context, states map[string]string) {
 	passed := g.hostsWith(func(p *progress) bool {
-		return p.passed && p.verdict == nil && p.slots == 0 && p.changed(controlplane.Phase{}.Name())
+		return p.passed && p.verdict == nil && p.slots == 0 && p.changed(controlplane.Phase{}.Name()) && !p.changed(etcd.Phase{}.Name())
 	})
 	for _, host := range passed {
 		g.Report("taking the change back on " + host)
 		states[host] = g.takeBackOn(ctx, host)
 		if states[host] != worksAgain && !strings.HasPrefix(states[host], stillFails) {
-			return // it may be down, and the next one would cost the quorum
+			return // it may be down, and the next one may have the last API server
 		}
 	}
 	for _, host := range slices.Sorted(maps.Keys(states)) {

@@ -134,7 +134,7 @@ func fold(indent, text string) string {
 	if text == "" {
 		return ""
 	}
-	return indented(indent, strings.Join(prose.Lines(strings.ReplaceAll(text, "\n", " "), prose.Width-len(indent), ""), "\n")+"\n")
+	return indented(indent, prose.Fill(strings.ReplaceAll(text, "\n", " "), prose.Width-len(indent)))
 }
 
 func indented(indent, text string) string {
