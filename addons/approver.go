@@ -13,3 +13,9 @@ func ApproverRBAC() (Addon, error) {
 	}
 	return Addon{Name: "approver", Objects: objects}, nil
 }
+
+// ContactPolicy keeps nodes from being marked as lost while the control planes are out of contact with the cluster.
+func ContactPolicy() (Addon, error) {
+	objects, err := load("contact.yaml", struct{}{})
+	return Addon{Name: "contact", Objects: objects}, err
+}

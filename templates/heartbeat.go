@@ -38,12 +38,7 @@ const longestRetry = 12600 * time.Millisecond
 //	Renew + the outage + the pause of the kubelet until its next attempt
 //
 // which is at most Renew+longestRetry for an outage of 12 seconds, and less than Grace.
-// After a longer one, the controller manager has ended itself, as it could not renew
-// its own lease for 10 seconds (--leader-elect-renew-deadline), and the next one grants
-// each node a new Grace. So does one that restarts with its API server: see
-// kube-controller-manager.service. Only a single control plane, where no lease is held,
-// may lose nodes for some seconds: after etcd alone has been silent for longer than
-// that.
+// After a longer one, an admission policy holds the verdict back (addons.ContactPolicy).
 //
 // Should all nodes be silent nevertheless, or three and 55 % of a zone, the
 // controller evicts no pods there (handleDisruption in pkg/controller/nodelifecycle).

@@ -14,6 +14,13 @@ rules:
   resources: [signers]
   resourceNames: [kubernetes.io/kubelet-serving]
   verbs: [approve]
+# The roles and heartbeats of nodes; see contact.yaml.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [list]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -39,6 +46,10 @@ rules:
   resources: [configmaps]
   resourceNames: [muster-hosts]
   verbs: [get]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [muster-contact]
+  verbs: [get, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

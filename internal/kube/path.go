@@ -51,6 +51,9 @@ const (
 	SystemConfigMaps = "/api/v1/namespaces/" + System + "/configmaps"
 )
 
+// ContactLease has the last time at which a control plane was in contact with the nodes. While it is stale, no node is marked as lost.
+const ContactLease = "/apis/coordination.k8s.io/v1/namespaces/" + System + "/leases/muster-contact"
+
 // Unfinished selects the pods that run or will.
 const Unfinished = "status.phase!=Succeeded,status.phase!=Failed"
 

@@ -312,7 +312,7 @@ var obsoleteBindings = []string{"muster:kubelet-bootstrap", "muster:approve-node
 // objects returns the steps that apply the roles that hosts need to join, the runtime
 // classes, the priorities of requests, and cluster-info.
 func objects(c phases.Cluster) (step.List, error) {
-	all := []func() (addons.Addon, error){addons.BootstrapRBAC, addons.FlannelRBAC, addons.ApproverRBAC, addons.BalancerRBAC, addons.RuntimeClasses, addons.FlowControl}
+	all := []func() (addons.Addon, error){addons.BootstrapRBAC, addons.FlannelRBAC, addons.ApproverRBAC, addons.ContactPolicy, addons.BalancerRBAC, addons.RuntimeClasses, addons.FlowControl}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		all = append(all, addons.AddressesRBAC)
 	}

@@ -6,9 +6,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -104,8 +107,13 @@ func (o OutOfService) DoReporting(ctx context.Context, h *host.Host, report func
 	if o.Timeout == 0 {
 		return o.Do(ctx, h.WithAPI(host.RetryingAPI{API: h.API}))
 	}
+	released := false
 	return poll.Within(ctx, o.Timeout, report, func(ctx context.Context) (string, error) {
 		err := o.Do(ctx, h)
+		if errtree.Has[*readyError](err) && !released { // if all workers are off, the control plane blames itself for their silence
+			_, failed := h.API.Call(ctx, o.As, host.Call{Method: http.MethodDelete, Path: kube.ContactLease})
+			released = failed == nil || host.IsNotFound(failed)
+		}
 		if passing(err) {
 			return err.Error(), nil
 		}

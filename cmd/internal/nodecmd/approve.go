@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-project/muster/agent"
 	"github.com/muster-project/muster/agent/approver"
+	"github.com/muster-project/muster/cmd/internal/nodecmd/contact"
 	"github.com/muster-project/muster/services"
 )
 
@@ -36,5 +37,7 @@ func approve(ctx context.Context, args []string, _ io.Reader, out io.Writer) err
 		Logf:  logger.Printf,
 		Retry: time.Second,
 	}
+	keeper := contact.Keeper{API: a.API, As: a.As, Log: logger}
+	go keeper.Run(ctx)
 	return a.Run(ctx)
 }
