@@ -119,7 +119,7 @@ func (s *Systemd) enable(ctx context.Context, conn *dbus.Conn, name string) erro
 }
 
 // reloadIfStale reloads all unit files if systemd has an older version of this one, or of
-// the service that a timer starts. A reload is not cheap: it runs every generator.
+// the service that a timer starts, or of their slice. A reload is not cheap: it runs every generator.
 func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name string) error {
 	props, err := conn.GetUnitPropertiesContext(ctx, name)
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name strin
 		stale = stale || err == nil
 	}
 	triggers, _ := props["Triggers"].([]string)
-	for _, started := range triggers {
+	for _, started := range append(triggers, "system.slice") {
 		need, err := conn.GetUnitPropertyContext(ctx, started, "NeedDaemonReload")
 		if err != nil {
 			return fmt.Errorf("query systemd for %s: %w", started, err)
@@ -289,4 +289,16 @@ func (s *Systemd) Reload(ctx context.Context) error {
 		return err
 	}
 	return conn.ReloadContext(ctx)
+}
+
+// Kill ends the main process of an active service. One that starts or stops has a timeout of its own.
+func (s *Systemd) Kill(ctx context.Context, name string) error {
+	conn, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if state, _, err := activity(ctx, conn, name); err != nil || state != "active" {
+		return err
+	}
+	return conn.KillUnitWithTarget(ctx, name, dbus.Main, int32(syscall.SIGKILL))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/agent/reconciler"
 	"github.com/muster-project/muster/agent/shutdown"
+	"github.com/muster-project/muster/cmd/internal/nodecmd/liveness"
 	"github.com/muster-project/muster/templates"
 	"github.com/muster-project/muster/underlay"
 )
@@ -45,6 +46,7 @@ func reconcile(ctx context.Context, args []string, _ io.Reader, out io.Writer) e
 	}
 	guard := shutdown.Guard{Node: config.Node, API: r.API, As: r.As, Host: &shutdown.Systemd{}, Logf: logger.Printf}
 	go guard.Run(ctx)
+	go liveness.Run(ctx, systemd.Kill, logger)
 	err = r.Run(ctx)
 	guard.LeaveLate(context.WithoutCancel(ctx))
 	return err
