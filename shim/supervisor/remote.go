@@ -22,12 +22,13 @@ const WorkerSocket = 3
 
 const (
 	pingEvery = time.Second
-	// A worker that leaves this many pings unanswered is killed. containerd gives
-	// up pods whose shim does not answer within 5 s after it has started
-	// (io.containerd.timeout.shim.load). If the machine is only slow, the next
-	// worker has twice the time.
-	leastPings = 2
-	mostPings  = 30
+	// A worker that leaves this many pings unanswered is killed. By default containerd
+	// gives up pods whose shim does not answer within 5 s after it has started
+	// (io.containerd.timeout.shim.load). If the machine is only slow, the next worker
+	// has twice the time. That is halved again after promptPings answers in a row.
+	promptPings = 300
+	leastPings  = 2
+	mostPings   = 30
 	// steady is how long a worker must have run for the next one to start without
 	// a delay.
 	steady       = time.Second
@@ -243,6 +244,7 @@ func (r *Remote) handle(out *outbox, kind protocol.Kind, data []byte, fds []int)
 func (r *Remote) watch(out *outbox, c *child, stop chan struct{}) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
+	prompt := 0
 	for heard, unanswered := out.ready.Load(), 0; ; unanswered++ {
 		select {
 		case <-stop:
@@ -251,6 +253,12 @@ func (r *Remote) watch(out *outbox, c *child, stop chan struct{}) {
 		}
 		if now := out.ready.Load(); now != heard {
 			heard, unanswered = now, 0
+			prompt++
+		} else {
+			prompt = 0
+		}
+		if prompt == promptPings {
+			r.pings, prompt = max(r.pings/2, leastPings), 0
 		}
 		if unanswered >= r.pings {
 			r.pings = min(2*r.pings, mostPings)
