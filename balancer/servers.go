@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -284,14 +285,23 @@ func (s *servers) askOthers(one *server) {
 // down. It closes its port first, and then completes their requests.
 const drainTime = 15 * time.Second
 
+// etcdResultAge is how long an API server repeats the result of its check of etcd: half of --etcd-readycheck-timeout
+// (newETCD3Check in k8s.io/apiserver/pkg/storage/storagebackend/factory), with a margin.
+const etcdResultAge = 3 * time.Second
+
+// mayBeCached reports whether all failed checks of a server may stem from one slow answer of etcd.
+func (s *server) mayBeCached() bool {
+	return strings.Contains(s.reason, "etcd") && s.seen.Sub(s.failed) < etcdResultAge
+}
+
 // replaceable reports whether a server failed and another one is ready: for one that
 // is reached, another that said so since.
 func (s *servers) replaceable(one *server) bool {
 	if time.Since(one.ending) < drainTime {
 		return false
 	}
+	refuses := one.state == Starting || one.state == Unready && !one.mayBeCached()
 	for _, other := range s.all {
-		refuses := one.state == Unready || one.state == Starting
 		if other.state == Ready && (one.state == Dead || refuses && other.ready.After(one.failed)) {
 			return true
 		}

@@ -218,3 +218,17 @@ func TestConnectionsOutliveThePort(t *testing.T) {
 		}
 	})
 }
+
+func TestOneSlowAnswerOfEtcdClosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChecked(t, 2)
+		c.run("a=ready b=ready a=draining")
+		for second, want := range []string{"ab", "ab", "b"} {
+			c.run("b=ready")
+			c.observe["a"](Unready, "/readyz: 500 etcd-readiness")
+			if got := c.connected(); got != want {
+				t.Errorf("after %d s, %s have connections, want %s", second+1, got, want)
+			}
+		}
+	})
+}
