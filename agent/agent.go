@@ -387,7 +387,7 @@ func (e applier) waiting(ctx context.Context, s step.Step, wait func(ctx context
 // await waits until a condition holds.
 func (e applier) await(ctx context.Context, c step.Condition) error {
 	err := e.waiting(ctx, c, func(ctx context.Context, report func(string)) error {
-		return poll.Within(ctx, c.Within(), report, func(ctx context.Context) (string, error) {
+		return e.agent.within(ctx, c.Within(), report, func(ctx context.Context) (string, error) {
 			done, err := c.Done(ctx, e.agent.Host)
 			switch {
 			case done:
