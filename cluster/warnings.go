@@ -56,7 +56,10 @@ func readWarnings(ctx context.Context, api objects.Getter) (nodeEvents, error) {
 	all := nodeEvents{}
 	for name, texts := range nodes {
 		// A kubelet reports this at its start, before it has statistics of the disk (pkg/kubelet/images).
-		all[path.Base(name)] = slices.DeleteFunc(texts, func(text string) bool { return strings.HasPrefix(text, "InvalidDiskCapacity:") })
+		// On a kernel without the cpuset controller it cannot allow all CPUs to pods. systemd has set their limits before that.
+		all[path.Base(name)] = slices.DeleteFunc(texts, func(text string) bool {
+			return strings.HasPrefix(text, "InvalidDiskCapacity:") || strings.Contains(text, "kubepods.slice/cpuset.cpus: no such file")
+		})
 	}
 	pods, err := objects.Warnings(ctx, api, "kube-system", "Pod")
 	for name, texts := range pods {

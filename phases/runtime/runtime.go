@@ -7,7 +7,7 @@
 // On hosts it owns containerd.service, muster-shim.service, /run/muster-shim,
 // /etc/containerd, /var/lib/containerd, /run/containerd, /opt/containerd,
 // /run/runc, /run/nri, /etc/cni, /etc/crictl.yaml, links in /usr/local/bin, and /etc/sysctl.d/zz-muster.conf and
-// /etc/modules-load.d/muster.conf with what they set.
+// /etc/modules-load.d/muster.conf with what they set, and 10-muster.conf in /etc/modprobe.d and /etc/systemd/system/system.slice.d.
 package runtime
 
 import (
@@ -83,6 +83,9 @@ func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	var steps step.List
+	if !modules.NoIPVS {
+		steps = append(steps, connectionTable(c.Facts[h.Name].MemoryMiB))
+	}
 	for _, m := range modules.List() {
 		if probe, ok := probes[m.Name]; ok {
 			steps = append(steps, step.Module{Name: m.Name, Probe: probe})
@@ -125,7 +128,7 @@ func service(c phases.Cluster, h inventory.Host, config step.List) (step.List, e
 	if err != nil {
 		return nil, err
 	}
-	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries}, config, files)
+	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries, protection(c, h)}, config, files)
 	if own {
 		steps = append(steps, services.Shim().Step())
 	}
