@@ -12,6 +12,9 @@ import (
 	"github.com/muster-project/muster/plan/step"
 )
 
+// StillCreating ends the finding about a test pod that the kubelet has accepted, and has neither started nor warned about.
+const StillCreating = "the kubelet is still creating the test pod"
+
 // NotCreated is the finding that the API server fails to create an object of a kind.
 func NotCreated(kind string, err error) *Finding {
 	fault := "writes-fail"

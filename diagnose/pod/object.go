@@ -112,6 +112,8 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 		report.Finding = diagnose.NotTried(p.Status.Message)
 	case p.Status.Phase == "Failed":
 		report.Finding = diagnose.Start(strings.TrimRight("the test pod has failed: "+p.Status.Reason+": "+p.Status.Message, ": "))
+	case p.Status.Phase == "Pending" && len(p.Status.ContainerStatuses) > 0:
+		return report, diagnose.StillCreating
 	case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0 || logs:
 		return report, "the test pod is " + p.Status.Phase
 	default:

@@ -69,6 +69,7 @@ func TestHealth(t *testing.T) {
 	c.addSecondWorker(t)
 	t.Run("restrictions are no fault", c.restricted)
 	t.Run("a busy cluster is green", c.busy)
+	t.Run("a starved node is no fault", c.starved)
 	t.Run("new name servers", c.newNameServers)
 	t.Run("CoreDNS keeps its memory", c.moreMemory)
 	t.Run("a setting that acts late", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "kubelet: {maxPods: 1}"}) })

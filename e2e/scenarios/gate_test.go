@@ -33,10 +33,10 @@ func (c *campaign) restricted(t *testing.T) {
 	c.exits(t, 0, "quota", "status")
 }
 
-// busy has a process use all the CPU time that it gets on each node, while the judge starts and deletes pods.
+// busy has a process use all the CPU time that it gets on each node, with the weight of a pod, while the judge starts and deletes pods.
 func (c *campaign) busy(t *testing.T) {
 	for _, node := range c.nodes {
-		c.on(t, node, "systemd-run --collect --unit=busy --slice=kubepods-besteffort --property=RuntimeMaxSec=10min sh -c 'while :; do :; done'")
+		c.on(t, node, "systemd-run --collect --unit=busy --slice=kubepods-besteffort --property=CPUWeight=1 --property=RuntimeMaxSec=10min sh -c 'while :; do :; done'")
 		defer c.on(t, node, "systemctl stop busy")
 	}
 	for range 2 {
@@ -44,6 +44,13 @@ func (c *campaign) busy(t *testing.T) {
 			t.Error(found.text)
 		}
 	}
+}
+
+// starved has a node on which no pod without a request starts in time.
+func (c *campaign) starved(t *testing.T) {
+	c.on(t, "w-1", "systemd-run --collect --unit=starving --slice=kubepods-besteffort --property=CPUWeight=1000 --property=RuntimeMaxSec=10min sh -c 'while :; do :; done'")
+	defer c.on(t, "w-1", "systemctl stop starving")
+	c.exits(t, 0, "other pods leave", "status")
 }
 
 func (c *campaign) newNameServers(t *testing.T) {

@@ -18,12 +18,17 @@ type Stalls struct{ CPU, Memory, IO float64 }
 
 // Of returns the stalls of the control group in a directory.
 func Of(group string) Stalls {
-	read := func(resource string) (percent float64) {
+	read := func(resource string) float64 {
 		text, _ := os.ReadFile(filepath.Join(group, resource+".pressure"))
-		_, _ = fmt.Sscanf(string(text), "some avg10=%f", &percent)
-		return percent
+		return Percent(text)
 	}
 	return Stalls{CPU: read("cpu"), Memory: read("memory"), IO: read("io")}
+}
+
+// Percent returns the value for Stalls from the content of one file.
+func Percent(text []byte) (percent float64) {
+	_, _ = fmt.Sscanf(string(text), "some avg10=%f", &percent)
+	return percent
 }
 
 // High reports whether tasks wait for a resource at least half of the time.

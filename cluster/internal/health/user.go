@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/pressure"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/step"
@@ -212,6 +213,9 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	if err != nil {
 		pod.Finding = diagnose.NotTried(err.Error())
 	}
+	if pod.Finding != nil && strings.HasSuffix(pod.Finding.Says, diagnose.StillCreating) && l.starves(ctx, st.Name) {
+		pod.Finding = diagnose.NotTried("other pods leave no CPU time for one without a request")
+	}
 	if pod.Finding == nil || pod.Log != nil {
 		l.record(i, probeLog, pod.Log)
 	}
@@ -231,4 +235,11 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	probes[ProbeAdmission] = nil
 	probes[ProbePod] = pod.Finding
 	return pod, nil
+}
+
+// starves reports whether the pods without requests on a node mostly wait for the CPU. The test pod requests nothing, as it
+// could otherwise take the place of a pod that has just been scheduled.
+func (l *look) starves(ctx context.Context, node string) bool {
+	text, _ := l.hosts.Run(ctx, node, "cat", "/sys/fs/cgroup/kubepods.slice/kubepods-besteffort.slice/cpu.pressure") // without it the finding stands
+	return pressure.Stalls{CPU: pressure.Percent(text)}.High()
 }
