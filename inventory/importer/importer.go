@@ -267,6 +267,8 @@ func (r *reading) version(from, v string) {
 	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(v) || !kubernetes.Supported(v) {
 		near = kubernetes.Nearest(v).Version
 		r.Leave(from+": "+v, "the nearest version that muster installs is "+near)
+	} else if bundled := kubernetes.Nearest(v).Version; bundled != v {
+		r.Note(fmt.Sprintf("Kubernetes %s needs a bundle of its own (see `muster help bundle`). muster has one for %s.", v, bundled))
 	}
 	r.Set(near, "kubernetes")
 }

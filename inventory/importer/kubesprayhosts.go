@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -145,6 +146,9 @@ func (r *reading) kubesprayHost(v variables, bastion string) {
 	}
 	h := r.host(nodeName(v.host.Name), v.addresses(login.Host)...)
 	r.from(h, fmt.Sprintf("line %d", v.host.Line))
+	if a, _ := netip.ParseAddr(login.Host); a.Is4() && a.IsGlobalUnicast() && !a.IsPrivate() && v.host.Vars["ip"] == nil && slices.Contains(h.Address, login.Host) {
+		r.Note("A public ansible_host became the address of a node. If the machine has another address behind NAT, write that as address, and the public one as ssh.host.")
+	}
 	h.Roles, h.SSH = kubesprayRoles(v.host), login
 	if v.host.In("etcd") {
 		r.etcd[h.Name] = true

@@ -21,6 +21,8 @@ var (
 	vagrantStart = regexp.MustCompile(`(?im)^[ \t]*Host[ \t]+\S.*\n\s*HostName[ \t]`)
 	// vagrantOption matches a line of ssh_config(5).
 	vagrantOption = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9]*)(?:\s*=\s*|\s+)(.+)$`)
+	// trailingComment matches a value with a word outside of quotes that begins with #.
+	trailingComment = regexp.MustCompile(`^((?:[^"]|"[^"]*")*?)\s+#.*`)
 	// planeName matches the names of machines that get the control plane.
 	planeName = regexp.MustCompile(`control|master|(^|[-.])cp([-.\d]|$)`)
 )
@@ -46,7 +48,7 @@ func (r *reading) vagrant(text string, start int) error {
 			r.Leave(fmt.Sprintf("line %d", number), "it is no option of SSH; is it a message of Vagrant?")
 			continue
 		}
-		key, value := option[1], strings.Trim(option[2], `"`)
+		key, value := option[1], strings.Trim(trailingComment.ReplaceAllString(option[2], "$1"), `"`)
 		if !strings.EqualFold(key, "Host") {
 			if err := r.vagrantOption(r.host(names[len(names)-1]), key, value); err != nil {
 				return fmt.Errorf("line %d: %w", number, err)
