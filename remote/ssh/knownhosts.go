@@ -3,7 +3,6 @@
 package ssh
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/hmac"
 	"crypto/sha1"
@@ -11,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,25 +73,22 @@ func readKnown(files, names []string) ([]record, error) {
 	return all, nil
 }
 
-// scanKnown is readKnown for one file, which each host of a fleet reads: it is never in memory as a whole.
+// scanKnown is readKnown for one file.
 func scanKnown(file string, names []string) ([]record, error) {
-	f, err := os.Open(file)
+	index, err := indexOf(file)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	var all []record
-	lines := bufio.NewScanner(f)
-	lines.Buffer(nil, math.MaxInt)
-	for number := 1; lines.Scan(); number++ {
-		if !mayName(lines.Bytes(), names) {
+	for _, i := range index.candidates(names) {
+		if !mayName(index.lines[i], names) {
 			continue
 		}
-		if marker, hosts, key, _, _, err := xssh.ParseKnownHosts(lines.Bytes()); err == nil {
-			all = append(all, record{marker, hosts, key, file, number})
+		if marker, hosts, key, _, _, err := xssh.ParseKnownHosts(index.lines[i]); err == nil {
+			all = append(all, record{marker, hosts, key, file, i + 1})
 		}
 	}
-	return all, lines.Err()
+	return all, nil
 }
 
 // about returns the records with a marker for a name, as written in known_hosts.
