@@ -143,6 +143,7 @@ e2e: tools apiserver oracle ## the real API server, the oracles, and the life of
 .PHONY: apiserver
 apiserver: $(BIN)/muster ## steps against the bundle's API server, as plain processes; needs no root
 	$(BIN)/muster bundle build
+	$(BIN)/muster bundle build --only helm
 	$(GOTEST) -vet=off -tags grpcnotrace,apiserver -count 1 ./e2e/apiserver
 
 .PHONY: certify

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/sops"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -91,6 +92,7 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 	former := s.formerControlPlanes(c.Inventory)
 	return s.revoked(phases.Cluster{
+		Decrypt:   sops.Decrypt,
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),

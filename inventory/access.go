@@ -3,6 +3,7 @@
 package inventory
 
 import (
+	"bytes"
 	"fmt"
 	"net/url"
 	"os"
@@ -90,6 +91,9 @@ func (r *reader) textFile(v value, problem func(text []byte) (problem, hint stri
 		r.fault(v.path, "a relative path begins at the directory of this file", "%v", err)
 		return f
 	}
+	if bytes.HasPrefix(data, []byte("\ufeff-----BEGIN")) { // Go would skip the first certificate
+		data = data[len("\ufeff"):]
+	}
 	if wrong, hint := problem(data); wrong != "" {
 		r.fault(v.path, hint, "%s %s", f.Path, wrong)
 	}
@@ -108,7 +112,7 @@ func inDir(dir, name string) string {
 // certificates returns what is wrong with a file of CAs.
 func certificates(text []byte) (problem, hint string) {
 	const want = "write the path of a file that begins with -----BEGIN CERTIFICATE-----"
-	switch n, ok := pemcerts.Count(text); {
+	switch n, ok := pemcerts.Count(bytes.TrimPrefix(text, []byte("\ufeff"))); {
 	case !ok:
 		return "has a part that is not a certificate", want
 	case n == 0:

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"regexp"
@@ -32,6 +33,8 @@ type Chart struct {
 	Timeout    time.Duration `yaml:"timeout"`
 	// Manifests are applied when the release is ready, so they may have its kinds.
 	Manifests []Attachment `yaml:"manifests,omitempty"`
+	// Wait is false if Helm runs the hooks without waiting for the pods. Nil means true.
+	Wait *bool `yaml:"wait,omitempty"`
 }
 
 // Release returns the namespace and the name, with a slash between them.
@@ -79,10 +82,15 @@ func (r *reader) chart(v value) Chart {
 		"namespace":  func(v value) { c.Namespace = r.label(v) },
 		"archive":    func(v value) { c.Archive = r.attachment(v, chartArchive) },
 		"chart":      matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; a file belongs into archive"),
-		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; for a login, use `helm pull` and archive"),
+		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; a login belongs into registries"),
 		"version":    matching(&c.Version, chartVersion, "invalid chart version", "write an exact one, such as 1.2.3"),
 		"timeout":    func(v value) { c.Timeout = r.seconds(v) },
-		"manifests":  func(v value) { c.Manifests = r.attachments(v, manifest) },
+		"manifests":  func(v value) { c.Manifests = r.manifests(v) },
+		"wait": func(v value) {
+			if wait, ok := r.boolean(v); ok && !wait {
+				c.Wait = &wait
+			}
+		},
 		"values": func(v value) {
 			if follow(v.node).Kind == yaml.MappingNode {
 				r.fault(v.path, "move them into a file, and write [values.yaml]", "values where a list of files belongs")
@@ -117,6 +125,9 @@ func chartArchive(data []byte) (problem, hint string) {
 }
 
 func chartValues(text []byte) (problem, hint string) {
+	if line := pastedSpace(text); line > 0 {
+		return fmt.Sprintf("has %s on line %d", noBreakSpace, line), useSpace
+	}
 	if err := yaml.Unmarshal(text, new(map[string]yaml.Node)); err != nil {
 		return "is not a YAML mapping: " + strings.Join(strings.Fields(yamlerror.Locate(text, err).Error()), " "), ""
 	}

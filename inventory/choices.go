@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/nearest"
-	"github.com/muster-project/muster/kubernetes/objects"
 )
 
 // Values of Network.Proxy.
@@ -93,19 +92,6 @@ func checkCustom(r *reader, n Network) {
 			r.fault(key, "remove it: the manifests of your network have its settings", "only flannel has this choice")
 		}
 	}
-}
-
-// manifest returns what is wrong with a file of API objects.
-func manifest(text []byte) (problem, hint string) {
-	const want = "write the path of a file for `kubectl apply -f`, such as the output of `helm template`"
-	all, err := objects.Parse(string(text))
-	switch {
-	case err != nil:
-		return "is no manifest: " + err.Error(), want
-	case len(all) == 0:
-		return "has no objects", want
-	}
-	return "", ""
 }
 
 // CanChangeCNI reports whether a running cluster can change from one value of Network.CNI to another:

@@ -109,7 +109,7 @@ func mostLines(data []byte) int {
 // readBase returns the root of a base file.
 func (r *reader) readBase(file source, data []byte) (base *yaml.Node, ok bool) {
 	r.files = append(r.files, file)
-	base, fault := merged(data)
+	base, fault := typed(data)
 	if fault != nil {
 		fault.Line = max(fault.Line, 1) + file.first - 1
 		r.faults = append(r.faults, *fault)

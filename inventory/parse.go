@@ -110,7 +110,11 @@ func read(in io.Reader, dir string) (*reader, file, error) {
 
 // joined returns what a file and its base files have, without defaults. The reader has the faults that it found.
 func joined(data []byte, dir string) (*reader, file, error) {
-	root, fault := merged(data)
+	decode := typed
+	if dir == "" {
+		decode = merged
+	}
+	root, fault := decode(data)
 	if fault != nil {
 		return nil, file{}, Faults{*fault}
 	}

@@ -68,7 +68,7 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
 		"dns":           func(v value) { s.DNS = r.dns(v) },
 		"resources":     func(v value) { s.Resources = r.resources(v) },
-		"manifests":     func(v value) { s.Manifests = r.attachments(v, manifest) },
+		"manifests":     func(v value) { s.Manifests = r.manifests(v) },
 		"charts":        func(v value) { s.Charts = r.charts(v) },
 	})
 	return r.withSetup(&s.Setup, top)

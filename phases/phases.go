@@ -109,6 +109,9 @@ type Cluster struct {
 	// AddonVolumes are the directories that a restored cluster has for the volumes of add-ons, by node.
 	AddonVolumes map[string][]string
 
+	// Decrypt returns the plain text of a file that sops has encrypted. If it is nil, such files are refused.
+	Decrypt func(text string) (string, error) `json:"-"`
+
 	arch string // see On
 }
 

@@ -104,3 +104,15 @@ func TestAddonClaim(t *testing.T) {
 	w.converge(step.NoAddonClaims{As: server.As, Node: "left", Timeout: time.Minute})
 	w.lacks(object)
 }
+
+func TestDroppedEntryLeavesNoManager(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"stays", "leaves"} {
+		text := "{apiVersion: v1, kind: ConfigMap, metadata: {name: hosts}, data: {" + name + ": address}}"
+		w.converge(step.Object{As: server.As, Path: kube.SystemConfigMaps, Name: "hosts", YAML: text, Manager: name})
+	}
+	w.converge(step.Entries{As: server.As, Path: kube.SystemConfigMaps, Name: "hosts", Drop: []string{"leaves"}})
+	if got := w.kubectl("get -n kube-system configmap/hosts --show-managed-fields -o jsonpath={..manager}"); got != "stays" {
+		t.Errorf("the managers are %s", got)
+	}
+}

@@ -29,7 +29,7 @@ func (s *Server) extractPrograms() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"kubernetes", "muster-etcd"} {
+	for _, name := range []string{"kubernetes", "muster-etcd", "helm"} {
 		a, err := b.Lookup(bundle.NameFor(name, runtime.GOARCH))
 		for _, f := range a.Files {
 			err = errors.Join(err, extract(b, f, s.path(f.Name)))

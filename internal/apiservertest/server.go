@@ -126,11 +126,16 @@ func (s *Server) Kubectl(t testing.TB, input string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(s.path("kubectl"), args...)
 	var stderr strings.Builder
-	cmd.Env = []string{"HOME=" + s.dir, "KUBECONFIG=" + s.path("kubeconfig")}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + s.path("kubeconfig")}
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("kubectl %s: %v\n%s", strings.Join(args, " "), err, &stderr)
 	}
 	return strings.TrimSpace(string(out))
+}
+
+// Helm returns the path of the bundle's helm, and the argument with which it reaches the server.
+func (s *Server) Helm() (program, kubeconfig string) {
+	return s.path("helm"), "--kubeconfig=" + s.path("kubeconfig")
 }

@@ -41,7 +41,8 @@ func setupSections() map[string][]Key {
 			{"version", one(Text), "", "exact version of chart; required with it"},
 			{"values", list(one(Text)), "", "files with values; later ones take precedence"},
 			{"timeout", one(Duration), "10m", "how long its pods and hooks may take"},
-			{"manifests", list(one(Text)), "", "files of API objects, which are applied when the release is ready"},
+			{"wait", one(Boolean), "true", "false runs the hooks without waiting for the pods, for a chart whose pods wait for a hook"},
+			{"manifests", list(one(Text)), "", "files or directories of API objects, which are applied when the release is ready"},
 		},
 		"resources": {
 			{"replicas", one(Number), "", "number of pods of coredns, metrics-server or cert-manager-webhook"},

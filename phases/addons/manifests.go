@@ -6,13 +6,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/secret"
-	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubernetes/objects"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/coredns"
@@ -48,6 +44,11 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 	}
 	first := c.ControlPlane().Name
 	apply := plan.Task{Host: first, Phase: p.Name(), Part: manifestsPart, Steps: append(l.steps, l.pruned), Needs: []plan.ID{coredns.Works(c)}}
+	if l.accepted.Unreadable != "" { // which does not stop plans that leave these tasks out, such as that of a restore
+		refusal := step.List{step.ManifestsAccepted{Unreadable: l.accepted.Unreadable}}
+		apply.Steps = refusal
+		return []plan.Task{{Host: first, Phase: p.Name(), Part: "install", Steps: refusal, Needs: []plan.ID{preflight.Task(first)}}, apply}, err
+	}
 	if err != nil || len(l.steps) == 0 {
 		return []plan.Task{apply}, err
 	}
@@ -74,52 +75,4 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 		}
 	}
 	return append(tasks, apply), nil
-}
-
-// lineup collects the steps of manifests and charts in their order.
-type lineup struct {
-	c        phases.Cluster
-	steps    step.List
-	accepted step.ManifestsAccepted
-	pruned   step.ManifestsPruned
-	seen     map[step.Manifest]step.Manifest // by identity
-}
-
-func (l *lineup) identity(o objects.Object) step.Manifest {
-	return step.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
-}
-
-func (l *lineup) addFiles(files []inventory.Attachment) error {
-	for _, file := range files {
-		all, err := objects.Parse(file.Text)
-		if err != nil {
-			return fmt.Errorf("%s: %w", file.Path, err)
-		}
-		ready := step.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
-		for _, o := range all {
-			id := l.identity(o)
-			m := id
-			m.Namespace, m.File, m.YAML = o.Namespace, ready.File, o.YAML
-			if earlier, twice := l.seen[id]; twice && earlier.YAML != m.YAML {
-				return fmt.Errorf("%s has the %s, which %s has with other content: remove one", file.Path, m, earlier.File)
-			}
-			l.seen[id], l.steps, l.accepted.Objects, ready.Objects = m, append(l.steps, m), append(l.accepted.Objects, m), append(ready.Objects, id)
-		}
-		l.steps, l.pruned.Objects = append(l.steps, ready), append(l.pruned.Objects, ready.Objects...)
-	}
-	return nil
-}
-
-func (l *lineup) addChart(chart inventory.Chart) {
-	s := step.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout}
-	if proxy := l.c.Proxy; chart.Chart == "" {
-		s.Archive = []byte(chart.Archive.Text)
-	} else {
-		s.Source = []string{chart.Chart, "--repo=" + chart.Repository, "--version=" + chart.Version}
-		s.Env = []string{"HTTP_PROXY=" + proxy.HTTP, "HTTPS_PROXY=" + proxy.HTTPS, "NO_PROXY=" + strings.Join(proxy.Except, ",")}
-	}
-	for _, file := range chart.Values {
-		s.Values = append(s.Values, secret.Text(file.Text))
-	}
-	l.steps, l.accepted.Charts, l.pruned.Releases = append(l.steps, s), append(l.accepted.Charts, s), append(l.pruned.Releases, chart.Release())
 }

@@ -4,12 +4,10 @@ package step
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +29,12 @@ type Chart struct {
 	Values          []hidden.Text `json:",omitempty"`
 	Env             []string      `json:",omitempty"` // of helm
 	Timeout         time.Duration
+	NoWait          bool `json:",omitempty"` // for its pods
+	// Decrypted has the indexes of those Values that no plan or error may show.
+	Decrypted []int `json:",omitempty"`
+	// CA, User and Password are for the server of Source.
+	CA, User string      `json:",omitempty"`
+	Password hidden.Text `json:",omitempty"`
 }
 
 var _ = declare[Chart]("chart", ReasonOther)
@@ -54,6 +58,10 @@ func (c Chart) reviewed() Step {
 	for i, text := range c.Values {
 		c.Values[i] = hidden.Text(mask.Text(string(text)))
 	}
+	for _, i := range c.Decrypted {
+		c.Values[i] = ""
+	}
+	c.Password = ""
 	return c
 }
 
@@ -70,6 +78,7 @@ type revision struct {
 	number              int // 0 if there is none
 	secret, status, sum string
 	own                 bool // muster has created it
+	deployed            bool // this revision or an earlier one has succeeded
 }
 
 func (r revision) exists() bool { return r.number > 0 && r.status != "uninstalled" }
@@ -79,8 +88,9 @@ func (c Chart) last(ctx context.Context, h *host.Host) (last revision, err error
 	err = kube.Each(host.Reader(ctx, h.API, c.As), kube.In(kube.Secrets, c.Namespace)+"?labelSelector="+selector, func(s labelled) {
 		labels := s.Metadata.Labels
 		if n, _ := strconv.Atoi(labels["version"]); n > last.number {
-			last = revision{n, s.Metadata.Name, labels["status"], labels[sumLabel], labels[revisionLabel] == labels["version"]}
+			last = revision{n, s.Metadata.Name, labels["status"], labels[sumLabel], labels[revisionLabel] == labels["version"], last.deployed}
 		}
+		last.deployed = last.deployed || labels["status"] == "deployed"
 	})
 	return last, err
 }
@@ -110,7 +120,8 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 	h = h.WithAPI(host.RetryingAPI{API: h.API})
 	last, err := c.unblock(ctx, h)
 	if err == nil && last.exists() {
-		err = c.keepsData(ctx, h)
+		// The dry run needs the new kinds.
+		err = cmp.Or(c.updateDefinitions(ctx, h), c.keepsData(ctx, h))
 	}
 	if err == nil {
 		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntry(t.Releases, c.release()) })
@@ -118,15 +129,39 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 	if err != nil {
 		return err
 	}
-	labels := fmt.Sprintf("--labels=%s=%s,%s=%d", sumLabel, c.sum(), revisionLabel, last.number+1)
-	err = whileReporting(report, "its pods and hooks", func() error {
-		_, err := c.upgrade(ctx, h, labels, "--wait", "--timeout="+c.Timeout.String())
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("%w; see `kubectl events -n %s`, correct the chart or its values, and run `muster apply`", err, c.Namespace)
+	err = whileReporting(report, "its pods and hooks", func() error { return c.deploy(ctx, h, last) })
+	if err == nil {
+		return nil
 	}
-	return nil
+	remedy := "correct the chart or its values"
+	if !c.NoWait && strings.Contains(err.Error(), "not ready") {
+		remedy += " (set `wait: false` for a chart whose pods wait for one of its hooks)"
+	}
+	return fmt.Errorf("%w; see `kubectl events -n %s`, %s, and run `muster apply`", err, c.Namespace, remedy)
+}
+
+// deploy creates the revision after the last one.
+func (c Chart) deploy(ctx context.Context, h *host.Host, last revision) error {
+	flags := []string{fmt.Sprintf("--labels=%s=%s,%s=%d", sumLabel, c.sum(), revisionLabel, last.number+1), "--timeout=" + c.Timeout.String()}
+	if !c.NoWait {
+		flags = append(flags, "--wait")
+	}
+	if last.own && last.status == "failed" && !last.deployed { // an upgrade would skip the hooks of the install
+		_, err := c.withChart(ctx, h, append([]string{"install", c.Name, "--replace", "--create-namespace", "--force-conflicts"}, flags...)...)
+		return err
+	}
+	if last.exists() {
+		// Operators change fields of their own objects, such as a caBundle. A release of Helm 3 has no conflicts, and refuses the flag.
+		metadata, err := c.helm(ctx, h, "get", "metadata", c.Name, "--output=json")
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(metadata, []byte(`"applyMethod":"ssa"`)) {
+			flags = append(flags, "--force-conflicts")
+		}
+	}
+	_, err := c.upgrade(ctx, h, flags...)
+	return err
 }
 
 // unblock returns the newest revision, after it has ended one that an interrupted run has left. Helm refuses to upgrade that.
@@ -147,36 +182,5 @@ func (c Chart) unblock(ctx context.Context, h *host.Host) (revision, error) {
 }
 
 func (c Chart) upgrade(ctx context.Context, h *host.Host, flags ...string) ([]byte, error) {
-	return c.helm(ctx, h, slices.Concat([]string{"upgrade", "--install", "--create-namespace", "--reset-values"}, flags, []string{c.Name}, c.Source)...)
-}
-
-// helm runs the program with args, and an upgrade with the archive and the values. Its files are in memory, and are deleted afterwards.
-func (c Chart) helm(ctx context.Context, h *host.Host, args ...string) ([]byte, error) {
-	dir := CheckDir + "/helm-" + rand.Text()
-	defer os.RemoveAll(h.Path(dir))
-	kubeconfig, err := templates.Kubeconfig{
-		Cluster: "own", User: FieldManager, Server: c.As.Server, CAFile: c.As.CA, ClientCertFile: c.As.Cert, ClientKeyFile: c.As.Key,
-	}.Render()
-	file := func(name string, content []byte) string {
-		err = errors.Join(err, h.WriteFile(dir+"/"+name, 0o600, "", bytes.NewReader(content)))
-		return h.Path(dir + "/" + name)
-	}
-	argv := slices.Concat([]string{"env", "-i", "HOME=" + h.Path(dir), "KUBECONFIG=" + file("kubeconfig", kubeconfig)}, c.Env, []string{helmProgram}, args)
-	if args[0] != "upgrade" {
-		c.Archive, c.Values = nil, nil
-	}
-	if c.Archive != nil {
-		argv = append(argv, file("chart.tgz", c.Archive))
-	}
-	for i, text := range c.Values {
-		argv = append(argv, "--values="+file(fmt.Sprintf("values-%d.yaml", i+1), []byte(text)))
-	}
-	if err != nil {
-		return nil, err
-	}
-	out, err := h.Exec.Run(ctx, nil, append(argv, "--namespace="+c.Namespace)...)
-	if err != nil {
-		return nil, fmt.Errorf("helm %s: %s", args[0], cause(err))
-	}
-	return out, nil
+	return c.withChart(ctx, h, append([]string{"upgrade", c.Name, "--install", "--create-namespace", "--reset-values"}, flags...)...)
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 // Entries sets entries of a ConfigMap in one request, and leaves its other entries as they are. It creates a
@@ -26,6 +27,9 @@ type Entries struct {
 var _ = declare[Entries]("entries", ReasonMembers)
 
 func (e Entries) String() string {
+	if len(e.Data) == 0 {
+		return fmt.Sprintf("no entry for %s in %s/%s", prose.ShortList(e.Drop), e.Path, e.Name)
+	}
 	return fmt.Sprintf("%d entries of %s/%s", len(e.Data), e.Path, e.Name)
 }
 func (e Entries) Touches() []Touch { return nil }

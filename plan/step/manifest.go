@@ -80,7 +80,7 @@ func (m Manifest) object(ctx context.Context, h *host.Host) (Object, error) {
 		if m.File != "" {
 			o.Manager = manifestsRecord
 		}
-		return o, nil
+		return m.withoutScaledReplicas(ctx, h, o)
 	}
 	return Object{}, errUnknownKind
 }

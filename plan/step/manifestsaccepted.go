@@ -3,12 +3,14 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/host"
@@ -20,6 +22,8 @@ import (
 type ManifestsAccepted struct {
 	Objects []Manifest `json:",omitempty"`
 	Charts  []Chart    `json:",omitempty"`
+	// Unreadable is why a file could not be decrypted, and what to do. The step then fails.
+	Unreadable string `json:",omitempty"`
 }
 
 var _ = declare[ManifestsAccepted]("manifests-accepted", stays, Checks)
@@ -48,12 +52,15 @@ func (a ManifestsAccepted) Done(ctx context.Context, h *host.Host) (bool, error)
 func (a ManifestsAccepted) Do(ctx context.Context, h *host.Host) error {
 	refused, err := a.refusal(ctx, h)
 	if refused != "" {
-		return errors.New(refused + "; correct it, or first apply what it needs")
+		return errors.New(cmp.Or(a.Unreadable, refused+"; correct it, or first apply what it needs"))
 	}
 	return err
 }
 
 func (a ManifestsAccepted) refusal(ctx context.Context, h *host.Host) (string, error) {
+	if a.Unreadable != "" {
+		return a.Unreadable, nil
+	}
 	for _, m := range a.Objects {
 		if err := m.try(ctx, h); isInvalid(err) {
 			return fmt.Sprintf("%s: %s: %v", m.File, m, err), nil
@@ -61,15 +68,32 @@ func (a ManifestsAccepted) refusal(ctx context.Context, h *host.Host) (string, e
 			return "", err
 		}
 	}
+	return a.chartRefusal(ctx, h), nil
+}
+
+// chartRefusal passes a chart that rejects the cluster, if the run changes its APIs before it installs that chart.
+func (a ManifestsAccepted) chartRefusal(ctx context.Context, h *host.Host) string {
+	newAPI := func(m Manifest) bool {
+		if m.Kind != "CustomResourceDefinition" && m.Kind != "APIService" {
+			return false
+		}
+		done, _ := m.Done(ctx, h) // its own step reports the error
+		return !done
+	}
+	preceded := false
 	for _, c := range a.Charts {
 		if last, err := c.last(ctx, h); err != nil || last.sum == c.sum() || !mayExist(h, helmProgram) {
 			continue
 		}
 		if _, err := c.upgrade(ctx, h, "--dry-run=server"); err != nil && !notYet.MatchString(err.Error()) {
-			return fmt.Sprintf("%s: %v", c, err), nil
+			rejects := strings.Contains(err.Error(), "execution error at") // by the functions fail and required of a template
+			if !rejects || !preceded && !slices.ContainsFunc(a.Objects, newAPI) {
+				return fmt.Sprintf("%s: %v", c, err)
+			}
 		}
+		preceded = true
 	}
-	return "", nil
+	return ""
 }
 
 // notYet matches the errors of Helm for a kind that an earlier step may define, and for a run that was interrupted.

@@ -3,13 +3,17 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -63,7 +67,7 @@ func (m ManifestsReady) DoReporting(ctx context.Context, h *host.Host, report fu
 			return poll.Within(ctx, m.Timeout, silently, func(ctx context.Context) (string, error) { return m.waitsFor(ctx, h, object) })
 		})
 		if err != nil {
-			return fmt.Errorf("%w: see `kubectl describe %s`; correct or remove it in %s, and run `muster apply`", err, kubectlName(object), m.File)
+			return fmt.Errorf("%w%s: see `kubectl describe %s`; correct or remove it in %s, and run `muster apply`", err, m.reason(ctx, h, object), kubectlName(object), m.File)
 		}
 	}
 	return changeTracked(ctx, h, m.As, func(t *tracked) { t.Pending = withoutEntries(t.Pending, pending...) })
@@ -116,4 +120,22 @@ func (m ManifestsReady) waitsFor(ctx context.Context, h *host.Host, object strin
 		return "", err
 	}
 	return fmt.Sprintf("it wants %d pods, has %d new ones and %d available", want, updated, available), nil
+}
+
+// reason returns the latest warning about a workload, its ReplicaSets or its pods, as a clause, or "". Their names begin with its own.
+func (m ManifestsReady) reason(ctx context.Context, h *host.Host, object string) string {
+	type event struct {
+		Message                  string
+		LastTimestamp, EventTime time.Time // the scheduler sets only the second
+		InvolvedObject           struct{ Kind, Name string }
+	}
+	var latest time.Time
+	clause := ""
+	warnings := kube.Where(kube.In(kube.Events, path.Base(path.Dir(path.Dir(object)))), "type=Warning")
+	_ = kube.Each(host.Reader(ctx, h.API, m.As), warnings, func(e event) { // the error stands without it
+		if at, about := cmp.Or(e.LastTimestamp, e.EventTime), e.InvolvedObject; at.After(latest) && strings.HasPrefix(about.Name+"-", path.Base(object)+"-") {
+			latest, clause = at, fmt.Sprintf("; the last warning was about the %s %s: %s", about.Kind, about.Name, e.Message)
+		}
+	})
+	return clause
 }

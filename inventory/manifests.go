@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/muster-project/muster/internal/sops"
+	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/kubernetes/objects"
+)
+
+// manifests reads a list of files and directories. A directory is one attachment; see textfile.Join.
+func (r *reader) manifests(v value) (all []Attachment) {
+	r.list(v, func(v value) {
+		name := r.beside(v, follow(v.node).Value)
+		if info, err := os.Stat(inDir(r.dir, name)); r.dir != "" && name != "" && err == nil && info.IsDir() {
+			all = append(all, Attachment{Path: path.Clean(name), Text: r.directory(v, name)})
+		} else {
+			all = append(all, r.attachment(v, manifestParts))
+		}
+	})
+	return all
+}
+
+// directory reads the files that `kubectl apply -f` would.
+func (r *reader) directory(v value, dir string) string {
+	entries, err := os.ReadDir(inDir(r.dir, dir))
+	if err != nil {
+		r.fault(v.path, "", "%v", err)
+		return ""
+	}
+	var parts []textfile.Part
+	size := 0
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		info, err := os.Stat(inDir(r.dir, name)) // readAttachment reports the error
+		if !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name)) || e.Name() == ".sops.yaml" || err == nil && (info.IsDir() || info.Size() == 0) {
+			continue
+		}
+		text := r.readAttachment(v, name)
+		parts = append(parts, textfile.Part{Name: e.Name(), Text: text})
+		size += len(textfile.Join(parts[len(parts)-1:]))
+		if size > maxAttachment {
+			r.fault(v.path, "split the directory", "the files of %s are larger than %d MiB", dir, maxAttachment>>20)
+			return ""
+		}
+	}
+	text := textfile.Join(parts)
+	if len(parts) == 0 {
+		r.fault(v.path, "subdirectories are not read: list each one", "%s has no .yaml, .yml or .json file with content", dir)
+	} else if wrong, hint := manifestParts([]byte(text)); wrong != "" {
+		r.fault(v.path, hint, "%s %s", dir, wrong)
+	}
+	return text
+}
+
+// manifestParts is manifest for a file or a directory. Encrypted files are checked when they are decrypted.
+func manifestParts(text []byte) (problem, hint string) {
+	empty := 0
+	parts := textfile.Split(string(text))
+	for _, part := range parts {
+		if sops.Encrypted(part.Text) {
+			continue
+		}
+		problem, hint = manifest([]byte(part.Text))
+		switch {
+		case part.Name == "":
+			return problem, hint
+		case problem == noObjects:
+			empty++
+		case problem != "":
+			return "has the file " + part.Name + ", which " + problem, "correct that file, or move it out of the directory"
+		}
+	}
+	if empty == len(parts) {
+		return problem, hint
+	}
+	return "", ""
+}
+
+const noObjects = "has no objects"
+
+// manifest returns what is wrong with a file of API objects.
+func manifest(text []byte) (problem, hint string) {
+	const want = "write the path of a file for `kubectl apply -f`, such as the output of `helm template`"
+	all, err := objects.Parse(string(text))
+	switch line := pastedSpace(text); {
+	case sops.Encrypted(string(text)):
+		return "is encrypted with sops", "list it in the top-level key `manifests`"
+	case err != nil && line > 0:
+		return fmt.Sprintf("has %s on line %d", noBreakSpace, line), useSpace
+	case err != nil:
+		return "is no manifest: " + err.Error(), want
+	case len(all) == 0:
+		return noObjects, want
+	}
+	return "", ""
+}

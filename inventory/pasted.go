@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	noBreakSpace = "a no-break space (U+00A0)"
+	useSpace     = "replace each one with an ordinary space; text that is copied from a web page often has them"
+)
+
+// asSyntax matches a no-break space in a place where an ordinary one would be part of YAML's syntax.
+var asSyntax = regexp.MustCompile("(^|[: ]|^ *-)\u00a0|\u00a0(#|$)")
+
+// pastedSpace returns the first line in which a no-break space changes the meaning of YAML, or 0. One in a comment, or in a
+// quoted or block text, is not counted.
+func pastedSpace(text []byte) int {
+	if !bytes.ContainsRune(text, '\u00a0') {
+		return 0
+	}
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var root yaml.Node
+		if err := documents.Decode(&root); errors.Is(err, io.EOF) {
+			return 0
+		} else if err != nil {
+			return slices.IndexFunc(bytes.Split(text, []byte("\n")), asSyntax.Match) + 1
+		}
+		if line := pastedIn(&root); line > 0 {
+			return line
+		}
+	}
+}
+
+func pastedIn(n *yaml.Node) int {
+	if n.Kind == yaml.ScalarNode && n.Style == 0 && asSyntax.MatchString(n.Value) {
+		return n.Line
+	}
+	for _, below := range n.Content {
+		if line := pastedIn(below); line > 0 {
+			return line
+		}
+	}
+	return 0
+}
+
+// typed is merged for a file that a person edits. A stored copy has to open whatever it has.
+func typed(data []byte) (*yaml.Node, *Fault) {
+	if line := pastedSpace(data); line > 0 {
+		return nil, &Fault{Line: line, Problem: noBreakSpace, Hint: useSpace}
+	}
+	return merged(data)
+}

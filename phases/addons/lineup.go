@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package addons
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/sops"
+	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// lineup collects the steps of manifests and charts in their order.
+type lineup struct {
+	c        phases.Cluster
+	steps    step.List
+	accepted step.ManifestsAccepted
+	pruned   step.ManifestsPruned
+	seen     map[step.Manifest]step.Manifest // by identity
+}
+
+func (l *lineup) identity(o objects.Object) step.Manifest {
+	return step.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
+}
+
+// plain returns the text of a file, decrypted if necessary. It returns "" after it has recorded why that has failed.
+func (l *lineup) plain(name, text string) string {
+	if !sops.Encrypted(text) {
+		return text
+	}
+	plain, err := "", errors.New("it is encrypted with sops")
+	if l.c.Decrypt != nil && l.accepted.Unreadable == "" {
+		plain, err = l.c.Decrypt(text)
+	}
+	if err != nil {
+		l.accepted.Unreadable = cmp.Or(l.accepted.Unreadable, name+": "+err.Error())
+	}
+	return plain
+}
+
+// objectsOf returns the objects of a file in their order, or those of a directory with its definitions and namespaces first.
+func (l *lineup) objectsOf(file inventory.Attachment) ([]objects.Object, error) {
+	var first, rest []objects.Object
+	for _, part := range textfile.Split(file.Text) {
+		name := path.Join(file.Path, part.Name)
+		text := l.plain(name, part.Text)
+		all, err := objects.Parse(text)
+		// Plans show the content of all other kinds, and an error of the parser may quote a value.
+		if text != part.Text && (err != nil || slices.ContainsFunc(sops.Kinds(part.Text, text), func(kind string) bool { return kind != "Secret" })) {
+			err = errors.New("it has encrypted values outside of a valid Secret: move the other objects into a file that is not encrypted")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		for _, o := range all {
+			if part.Name != "" && (o.Kind == "CustomResourceDefinition" || o.Kind == "Namespace") {
+				first = append(first, o)
+			} else {
+				rest = append(rest, o)
+			}
+		}
+	}
+	return append(first, rest...), nil
+}
+
+// addFiles waits for the workloads of each file after the last file that they need.
+func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
+	contents := make([][]objects.Object, len(files))
+	for i, file := range files {
+		if contents[i], err = l.objectsOf(file); err != nil {
+			return err
+		}
+	}
+	waits := make([]step.List, len(files))
+	for i, file := range files {
+		ready := step.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
+		for _, o := range contents[i] {
+			id := l.identity(o)
+			m := id
+			m.Namespace, m.File, m.YAML = o.Namespace, ready.File, o.YAML
+			if earlier, twice := l.seen[id]; twice && earlier.YAML != m.YAML {
+				return fmt.Errorf("%s has the %s, which %s has with other content: remove one", file.Path, m, earlier.File)
+			}
+			l.seen[id] = m
+			l.steps = append(l.steps, m)
+			l.accepted.Objects = append(l.accepted.Objects, m)
+			ready.Objects = append(ready.Objects, id)
+		}
+		last := i + lastNeeded(contents[i:])
+		waits[last] = append(waits[last], ready)
+		l.steps = append(l.steps, waits[i]...)
+		l.pruned.Objects = append(l.pruned.Objects, ready.Objects...)
+	}
+	return nil
+}
+
+func (l *lineup) addChart(chart inventory.Chart) {
+	s := step.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout, NoWait: chart.Wait != nil && !*chart.Wait}
+	if proxy := l.c.Proxy; chart.Chart == "" {
+		s.Archive = []byte(chart.Archive.Text)
+	} else {
+		s.Source = []string{chart.Chart, "--repo=" + chart.Repository, "--version=" + chart.Version}
+		s.Env = []string{"HTTP_PROXY=" + proxy.HTTP, "HTTPS_PROXY=" + proxy.HTTPS, "NO_PROXY=" + strings.Join(proxy.Except, ",")}
+		if source, err := url.Parse(cmp.Or(chart.Repository, chart.Chart)); err == nil {
+			server := l.c.Registries.Server(source.Host)
+			s.CA, s.User, s.Password = server.CA.Text, server.User, server.Password.Text
+		}
+	}
+	for _, file := range chart.Values {
+		text := l.plain(file.Path, file.Text)
+		if text != file.Text {
+			s.Decrypted = append(s.Decrypted, len(s.Values))
+		}
+		s.Values = append(s.Values, secret.Text(text))
+	}
+	l.steps = append(l.steps, s)
+	l.accepted.Charts = append(l.accepted.Charts, s)
+	l.pruned.Releases = append(l.pruned.Releases, chart.Release())
+}
