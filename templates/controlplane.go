@@ -90,7 +90,10 @@ func (u APIServerUnit) Render() ([]byte, error) {
 // Args returns all arguments of the program.
 func (u APIServerUnit) Args() []string {
 	u.Port = cmp.Or(u.Port, 6443)
-	return slices.Concat(u.args(), u.issuerArgs(), auditArgs(), u.evictionArgs(), u.sizeArgs(), u.Emulate.serverArgs(), u.Extra.Args())
+	// The program joins the lists of a repeated argument, so muster's address types would take precedence.
+	const types = "kubelet-preferred-address-types"
+	own := slices.DeleteFunc(u.args(), func(arg string) bool { return u.Extra.Arguments[types] != "" && strings.HasPrefix(arg, "--"+types+"=") })
+	return slices.Concat(own, u.issuerArgs(), auditArgs(), u.evictionArgs(), u.sizeArgs(), u.Emulate.serverArgs(), u.Extra.Args())
 }
 
 func (u APIServerUnit) issuerArgs() []string {

@@ -60,6 +60,8 @@ type ProxierConfig struct {
 	Mode string
 	// ExposeMetrics is set if the port of ProxyMetrics is open on all addresses of the host.
 	ExposeMetrics bool
+	// Sysctl are the parameters of the inventory. The proxy would replace the timeouts of conntrack among them with its defaults.
+	Sysctl map[string]string
 }
 
 // ProxyMetrics is the address at which a service proxy of either kind serves its metrics.
@@ -81,10 +83,12 @@ func (c ProxierConfig) Render() ([]byte, error) {
 	}
 	return render("proxier.yaml.tmpl", struct {
 		Mode, Kubeconfig, NodeName, ClusterCIDR, BindAddress, Healthz, Metrics, Scheduler, Bridge string
+		Established, CloseWait                                                                    string
 		StrictARP                                                                                 bool
 	}{
 		Mode: cmp.Or(c.Mode, "ipvs"), Kubeconfig: ProxierConf, NodeName: c.Node, ClusterCIDR: joinStringers(c.PodCIDRs),
 		BindAddress: bind, Healthz: net.JoinHostPort(bind, "10256"), Metrics: metricsHost(c.ExposeMetrics) + ":10249", Scheduler: "rr", Bridge: bridge,
+		Established: c.Sysctl["net.netfilter.nf_conntrack_tcp_timeout_established"], CloseWait: c.Sysctl["net.netfilter.nf_conntrack_tcp_timeout_close_wait"],
 		// In this mode each node has all addresses of Services, and would answer ARP for those of a load balancer.
 		StrictARP: c.Mode == "ipvs",
 	})

@@ -80,7 +80,10 @@ data:
             policy sequential
             max_concurrent 1000
         }
-        cache 30
+        cache 30 {
+            disable success {{.Domain}}
+            disable denial {{.Domain}}
+        }
         loop
         reload
         loadbalance

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/pkg/v3/featuregate"
@@ -215,6 +216,7 @@ func embedded(c etcd.Config, begin beginning) (*embed.Config, error) {
 	// JSON over HTTP, for clients that cannot speak gRPC; there are none.
 	cfg.EnableGRPCGateway = false
 
+	cfg.WatchProgressNotifyInterval = 5 * time.Second // as with kubeadm: it keeps the API server's caches of quiet resources current
 	cfg.TickMs, cfg.ElectionMs = uint(c.Heartbeat.Milliseconds()), uint(c.Election.Milliseconds())
 	cfg.QuotaBackendBytes = c.QuotaBytes
 	cfg.SnapshotCount = c.SnapshotCount

@@ -51,6 +51,9 @@ const (
 	SystemConfigMaps = "/api/v1/namespaces/" + System + "/configmaps"
 )
 
+// HostsConfigMap has the names and addresses of all nodes.
+const HostsConfigMap = "muster-hosts"
+
 // ContactLease has the last time at which a control plane was in contact with the nodes. While it is stale, no node is marked as lost.
 const ContactLease = "/apis/coordination.k8s.io/v1/namespaces/" + System + "/leases/muster-contact"
 

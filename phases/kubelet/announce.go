@@ -14,7 +14,7 @@ import (
 )
 
 // The ConfigMap with the names and addresses of all nodes.
-const configMaps, hostsMap = kube.SystemConfigMaps, "muster-hosts"
+const configMaps, hostsMap = kube.SystemConfigMaps, kube.HostsConfigMap
 
 // entry returns the addresses and names of a host, in the form that agent/approver.Check reads.
 func entry(h inventory.Host) string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
@@ -129,6 +130,9 @@ func (r *removal) host(h Host) error {
 	gone := slices.Concat(revocation, step.List{step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
 	if r.drain.DeleteLocalData {
 		gone = append(gone, step.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
+	}
+	if !h.Returns {
+		gone = append(gone, step.Entries{As: as, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Drop: []string{h.Name}})
 	}
 	add(api, "node", gone)
 	r.nodes = append(r.nodes, before...)

@@ -89,6 +89,7 @@ func musterProxier(c phases.Cluster, h inventory.Host) (step.List, error) {
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.ProxierConfigPath, Template: templates.ProxierConfig{
 			Node: h.Name, PodCIDRs: c.Network.Pods, ByBridge: c.Network.CNI == inventory.UnderlayCNI, ExposeMetrics: c.Settings.ExposeMetrics,
+			Sysctl: c.Settings.SysctlOf(h),
 		}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.ProxierService), Template: templates.ProxierUnit{
 			NodeIPs: h.Addresses(), LocalAPIPort: templates.LocalAPIPort, Endpoint: c.API.Endpoint, Calico: c.Network.CNI == inventory.CustomCNI,
@@ -125,6 +126,7 @@ func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (st
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.KubeProxyConfigPath, Template: templates.ProxierConfig{
 			Node: h.Name, PodCIDRs: c.Network.Pods, ByBridge: c.Network.CNI == inventory.UnderlayCNI, ExposeMetrics: c.Settings.ExposeMetrics, Mode: mode,
+			Sysctl: c.Settings.SysctlOf(h),
 		}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.KubeProxyService), Template: templates.KubeProxyUnit{Mode: mode}},
 	)

@@ -74,7 +74,7 @@ var probes = map[string]string{
 
 func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 	modules, settings := templates.Modules{NoIPVS: !c.Network.UsesIPVS(), Backend: c.Network.Backend}, c.Sysctl()
-	settings.Own = c.Settings.SysctlOf(h)
+	settings.Own = withNeighbourTables(c, c.Settings.SysctlOf(h))
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.ModulesLoadPath, Template: modules},
 		phases.PathAndTemplate{Path: templates.SysctlPath, Template: settings},

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"fmt"
+	"maps"
 	"math/bits"
 
 	"github.com/muster-project/muster/inventory"
@@ -32,4 +33,19 @@ func protection(c phases.Cluster, h inventory.Host) step.File {
 func connectionTable(memoryMiB int) step.File {
 	size := min(max(bits.Len(uint(memoryMiB))+5, 16), 20)
 	return step.File{Path: "/etc/modprobe.d/10-muster.conf", Mode: 0o644, Data: fmt.Sprintf("options ip_vs conn_tab_bits=%d\n", size)}
+}
+
+// withNeighbourTables adds larger tables for ARP and NDP to the parameters of the inventory, in a cluster whose hosts and
+// pods could fill the default of 1,024 entries.
+func withNeighbourTables(c phases.Cluster, own map[string]string) map[string]string {
+	const manyHosts = 500
+	if c.Planned() <= manyHosts {
+		return own
+	}
+	all := map[string]string{"net.ipv4.neigh.default.gc_thresh3": "32768"}
+	if c.Sysctl().IPv6 {
+		all["net.ipv6.neigh.default.gc_thresh3"] = "32768"
+	}
+	maps.Copy(all, own)
+	return all
 }
