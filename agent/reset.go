@@ -92,7 +92,7 @@ func (r resetter) ReplayJournal(ctx context.Context, install bool) error {
 }
 
 func (r resetter) StartFormerUnits(ctx context.Context) error {
-	return errors.Join(r.forgetUnits(ctx), r.startUnits(ctx, r.entries))
+	return errors.Join(r.forgetUnits(ctx), r.startUnits(ctx, r.entries), r.unprepare(ctx))
 }
 
 func (r resetter) Compare(ctx context.Context) error {

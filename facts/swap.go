@@ -10,13 +10,14 @@ import (
 
 	"github.com/coreos/go-systemd/v22/unit"
 
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 
 // bootSwap returns the lines of fstab and the units that switch swap on at boot.
 func (g gatherer) bootSwap() []string {
 	var all []string
-	for _, name := range []string{"zramswap.service", "dphys-swapfile.service"} {
+	for _, name := range step.SwapServices() {
 		if g.exists(templates.UnitDir + "/multi-user.target.wants/" + name) {
 			all = append(all, name)
 		}

@@ -35,12 +35,15 @@ type System struct {
 	SELinux, ContainerTypes, Confined bool `json:",omitempty"`
 	// NoParser reports whether AppArmor is on, and containerd cannot load its profile.
 	NoParser bool `json:",omitempty"`
+	// NoTimeService reports whether none of the usual programs that set the clock is installed.
+	NoTimeService bool `json:",omitempty"`
 }
 
 func (g gatherer) system(ctx context.Context) {
 	s := &g.facts.System
 	s.Systemd, _ = strconv.Atoi(g.version(ctx, "systemctl"))
 	s.Nft = g.version(ctx, "nft")
+	s.NoTimeService = !g.exists("/lib/systemd/systemd-timesyncd") && !slices.ContainsFunc([]string{"chronyd", "ntpd", "ntp-daemon", "ptp4l"}, g.onPath)
 	s.BootSwap = g.bootSwap()
 	s.SELinux = step.SELinuxEnabled(g.host)
 	s.ContainerTypes = s.SELinux && g.validContext("system_u:object_r:"+step.RuntimeType+":s0")

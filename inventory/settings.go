@@ -38,6 +38,8 @@ type Settings struct {
 	Charts    []Chart
 	// Resources are those of the workloads of CoreDNS and add-ons, by their names.
 	Resources map[string]Resources
+	// Prepare is the consent to install missing packages on hosts, and to turn their swap off.
+	Prepare bool
 }
 
 // normalSettings are Settings in the normal form of the file.
@@ -54,6 +56,7 @@ type normalSettings struct {
 	Manifests     []Attachment                 `yaml:"manifests,omitempty"`
 	Charts        []Chart                      `yaml:"charts,omitempty"`
 	Resources     map[string]Resources         `yaml:"resources,omitempty"`
+	Prepare       bool                         `yaml:"prepare,omitempty"`
 }
 
 // withSettings adds the keys of Settings to the others at the top of the file.
@@ -66,6 +69,7 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"arguments":     func(v value) { s.Arguments = r.arguments(v) },
 		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
 		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
+		"prepare":       func(v value) { s.Prepare, _ = r.boolean(v) },
 		"dns":           func(v value) { s.DNS = r.dns(v) },
 		"resources":     func(v value) { s.Resources = r.resources(v) },
 		"manifests":     func(v value) { s.Manifests = r.manifests(v) },

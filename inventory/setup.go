@@ -21,7 +21,8 @@ type Setup struct {
 	Files      []HostFile `yaml:"files,omitempty"`
 	Modules    []string   `yaml:"modules,omitempty,flow"` // of the kernel
 	DataDirs   DataDirs   `yaml:"dataDirs,omitempty"`
-	Containerd Containerd `yaml:"containerd,omitempty"` // of nodes
+	Containerd Containerd `yaml:"containerd,omitempty"`    // of nodes
+	Packages   []string   `yaml:"packages,omitempty,flow"` // of the host's distribution
 }
 
 // HostFile is a text file on a host, which belongs to root. It has one of Content and From.
@@ -53,6 +54,7 @@ func (s Settings) SetupOf(h Host) Setup {
 	maps.Copy(runtimes, own.Containerd.Runtimes)
 	return Setup{
 		Files: append(common, own.Files...), Modules: slices.Concat(all.Modules, own.Modules),
+		Packages:   slices.Concat(all.Packages, own.Packages),
 		DataDirs:   DataDirs{Etcd: cmp.Or(own.DataDirs.Etcd, all.DataDirs.Etcd), Containerd: cmp.Or(own.DataDirs.Containerd, all.DataDirs.Containerd)},
 		Containerd: Containerd{DropIns: slices.Concat(all.Containerd.DropIns, own.Containerd.DropIns), Runtimes: runtimes},
 	}
@@ -67,6 +69,7 @@ func (r *reader) withSetup(s *Setup, others map[string]func(value)) map[string]f
 	maps.Copy(others, map[string]func(value){
 		"files":      func(v value) { r.list(v, func(v value) { s.Files = append(s.Files, r.hostFile(v, s.Files)) }) },
 		"modules":    func(v value) { r.list(v, func(v value) { s.Modules = append(s.Modules, r.module(v)) }) },
+		"packages":   func(v value) { r.list(v, func(v value) { s.Packages = append(s.Packages, r.packageName(v)) }) },
 		"containerd": func(v value) { s.Containerd = r.containerd(v) },
 		"dataDirs": func(v value) {
 			r.mapping(v, map[string]func(value){
@@ -80,6 +83,8 @@ func (r *reader) withSetup(s *Setup, others map[string]func(value)) map[string]f
 
 var (
 	moduleName = regexp.MustCompile(`^\w[\w-]*$`)
+	// packageName does not end with a dash, with which apt would remove the package.
+	packageName = regexp.MustCompile(`^\w[\w.+-]*[\w+]$`)
 	// plainPath needs no quotes in a unit or a command.
 	plainPath = regexp.MustCompile(`^(/[\w.@+:=-]+)+$`)
 	// reservedPath matches what does not outlast a reboot, and the data of the cluster.
@@ -90,6 +95,14 @@ func (r *reader) module(v value) string {
 	name := r.text(v)
 	if name != "" && !moduleName.MatchString(name) {
 		r.fault(v.path, "write it as iscsi_tcp, and its options into /etc/modprobe.d with the key files", "invalid module name %q", name)
+	}
+	return name
+}
+
+func (r *reader) packageName(v value) string {
+	name := r.text(v)
+	if name != "" && !packageName.MatchString(name) {
+		r.fault(v.path, "write it as open-iscsi, without a version", "invalid package name %q", name)
 	}
 	return name
 }

@@ -64,6 +64,12 @@ func (r *reader) sshAt(v value, scope sshScope, hops int) sshText {
 				s.agent = &b
 			}
 		},
+		"local": func(v value) {
+			if scope != oneHost {
+				r.fault(v.path, "write it into the host's own ssh", "belongs to one host")
+			}
+			s.Local, _ = r.boolean(v)
+		},
 		"knownHosts":   func(v value) { s.KnownHosts = r.paths(v, nil) },
 		"firstContact": func(v value) { s.FirstContact = r.firstContact(v) },
 		"bastion":      func(v value) { s.bastion, s.direct = r.bastion(v, hops+1) },

@@ -159,6 +159,7 @@ type normalSSH struct {
 	HostKey      string   `yaml:"hostKey,omitempty"`
 	FirstContact string   `yaml:"firstContact"`
 	Bastion      any      `yaml:"bastion,omitempty"` // *normalSSH or none
+	Local        bool     `yaml:"local,omitempty"`
 }
 
 // YAML returns the inventory in normal form: defaults written out, hosts sorted
@@ -234,7 +235,7 @@ func texts[T fmt.Stringer](values []T) []string {
 func normal(s *SSH) *normalSSH {
 	n := &normalSSH{
 		Host: s.Host, Port: s.Port, User: s.User, Keys: s.Keys, Agent: s.Agent,
-		KnownHosts: s.KnownHosts, HostKey: s.HostKey, FirstContact: s.FirstContact,
+		KnownHosts: s.KnownHosts, HostKey: s.HostKey, FirstContact: s.FirstContact, Local: s.Local,
 	}
 	switch {
 	case s.Bastion != nil:

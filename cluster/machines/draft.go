@@ -34,6 +34,8 @@ func Draft(cluster string, all []Machine) *draft.Draft {
 	d.Set(inventory.APIVersion, "apiVersion")
 	d.Set(cluster, "cluster")
 	d.Set(kubernetes.Newest().Version, "kubernetes")
+	d.Set(true, "prepare")
+	d.Say("prepare", "muster installs the packages that the hosts lack, and turns their swap off. With false, it only reports these.")
 	d.Say("cluster", "The name is also that of the context in your kubeconfig. It cannot be changed later.")
 	d.Say("kubernetes", "For an upgrade, write a newer release here and run `muster apply`.")
 	if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Is6() }) {

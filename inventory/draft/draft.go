@@ -48,6 +48,7 @@ type SSH struct {
 	Bastion string `yaml:"bastion,omitempty"` // user@host:port
 
 	KnownHosts string `yaml:"knownHosts,omitempty"`
+	Local      bool   `yaml:"local,omitempty"`
 }
 
 // Addresses are one address of each IP family.

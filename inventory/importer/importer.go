@@ -268,7 +268,7 @@ func (r *reading) version(from, v string) {
 		near = kubernetes.Nearest(v).Version
 		r.Leave(from+": "+v, "the nearest version that muster installs is "+near)
 	} else if bundled := kubernetes.Nearest(v).Version; bundled != v {
-		r.Note(fmt.Sprintf("Kubernetes %s needs a bundle of its own (see `muster help bundle`). muster has one for %s.", v, bundled))
+		r.Note(fmt.Sprintf("Kubernetes %s needs a bundle of its own (see `muster help bundle-guide`). muster has one for %s.", v, bundled))
 	}
 	r.Set(near, "kubernetes")
 }

@@ -6,6 +6,7 @@ package schema
 func setupKeys(hosts string) []Key {
 	return []Key{
 		{"files", list(section("files")), "", "text files on " + hosts},
+		{"packages", list(one(Text)), "", "packages of the distribution that are installed on " + hosts},
 		{"modules", list(one(Text)), "", "kernel modules that are loaded on " + hosts},
 		{"dataDirs", section("dataDirs"), "", "directories for data on " + hosts + "; a host keeps those of its install"},
 		{"containerd", section("containerd"), "", "settings and runtimes of containerd on " + hosts},

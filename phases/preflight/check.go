@@ -77,7 +77,10 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 			if slices.Contains(demote, c.name) || f.Cluster != "" && f.Kubeadm == nil && slices.Contains(onlyStopInstalls, c.name) {
 				severity = Warning
 			}
-			findings = append(findings, Finding{h.Name, c.name, severity, measured, c.wanted, c.remedyFor(s)})
+			found := Finding{h.Name, c.name, severity, measured, c.wanted, c.remedyFor(s)}
+			if s.prepared(&found) {
+				findings = append(findings, found)
+			}
 		}
 	}
 	return findings

@@ -345,7 +345,7 @@ func TestAdvertisedRoutes(t *testing.T) {
 
 // A new check comes with a host that fails it.
 func TestEachCheckIsTried(t *testing.T) {
-	failed := map[string]bool{"address-as-name": true, "clock": true, "router-advertisements": true, "same-machine": true, "same-name": true, "kube-proxy": true, "pod-network": true, "ebpf": true, "network-manifests": true, "underlay": true, "node-ports": true, "size": true, "etcd-spread": true} // have tests of their own: they take other hosts
+	failed := map[string]bool{"address-as-name": true, "clock": true, "time-service": true, "router-advertisements": true, "same-machine": true, "same-name": true, "kube-proxy": true, "pod-network": true, "ebpf": true, "network-manifests": true, "underlay": true, "node-ports": true, "size": true, "etcd-spread": true} // have tests of their own: they take other hosts
 	for _, tt := range tried {
 		failed[tt.name] = failed[tt.name] || tt.want != ""
 	}

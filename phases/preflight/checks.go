@@ -184,6 +184,8 @@ var checks = []check{
 	{"clock", Error, func(s subject) string {
 		return unless(s.skew.Abs() <= maxSkew, aheadOrBehind(s.skew))
 	}, "within 5s of the other hosts and this computer", "run a time service such as chrony or systemd-timesyncd"},
+	{"time-service", Warning, noTimeService,
+		"with the key prepare: a time service", "give the host a package repository, and add chrony to the key packages"},
 	{"cpus", Warning, func(s subject) string {
 		return unless(s.facts.CPUs > 1 || !s.host.Has(inventory.ControlPlane), "1 CPU")
 	}, "2 CPUs on control-plane hosts", "add a CPU: with one the cluster works, but slowly"},

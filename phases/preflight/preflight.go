@@ -42,7 +42,11 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(c.Inventory) })
 	for _, h := range c.Hosts {
 		f := c.Facts[h.Name]
-		steps := step.List{step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true}}
+		prepare, err := preparation(c, h)
+		if err != nil {
+			return nil, err
+		}
+		steps := append(step.List{step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true}}, prepare...)
 		if managesFirewall(c.Inventory, f) {
 			steps = append(steps, step.Firewall{Rules: rules().Added(h), Own: h.Addresses(), Keep: len(c.Unlisted) > 0})
 		}

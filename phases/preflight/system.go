@@ -114,12 +114,16 @@ func familyOf(f facts.Facts) (family, bool) {
 
 // command returns what installs some programs.
 func (f family) command(programs ...string) string {
+	return "run: " + f.install + " " + strings.Join(f.packagesOf(programs), " ")
+}
+
+func (f family) packagesOf(programs []string) []string {
 	var packages []string
 	for _, p := range programs {
 		packages = append(packages, cmp.Or(f.packages[p], commonPackages[p], p))
 	}
 	slices.Sort(packages)
-	return "run: " + f.install + " " + strings.Join(slices.Compact(packages), " ")
+	return slices.Compact(packages)
 }
 
 // remedyFor returns the remedy of a check, with the command of the host's own system if that is

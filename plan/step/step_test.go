@@ -209,9 +209,9 @@ func TestTouchesNamesWhatChanges(t *testing.T) {
 	for _, s := range samples() {
 		w := steptest.New(t)
 		made := s.make(w)
-		before := strings.Split(w.Tree("/run", "/var/lib/muster"), "\n")
+		before := strings.Split(w.Tree("/run", "/var/lib/muster", "/proc/swaps"), "\n")
 		s.do(t, w, made)
-		for _, line := range strings.Split(w.Tree("/run", "/var/lib/muster"), "\n") {
+		for _, line := range strings.Split(w.Tree("/run", "/var/lib/muster", "/proc/swaps"), "\n") {
 			path, _, _ := strings.Cut(line, " ")
 			if slices.Contains(before, line) || s.fulfil != nil || touched(made, path) {
 				continue

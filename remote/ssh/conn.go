@@ -108,6 +108,9 @@ func (c *Conn) keepAwake(asking *atomic.Bool) {
 // DialContext opens a stream from the host to an address: network is "tcp" with
 // host:port, or "unix" with a path. The host's login user opens it, without sudo.
 func (c *Conn) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if c.target.local {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
 	conn, err := await(ctx, c.life, func() (net.Conn, error) { return c.main.client.Dial(network, address) }, func(n net.Conn) { n.Close() })
 	if err != nil {
 		return nil, fmt.Errorf("open %s %s from %s: %w", network, address, c.Address(), err)

@@ -23,6 +23,9 @@ import (
 // the same bastions share one connection to them.
 func Dial(ctx context.Context, host inventory.Host, o Options) (*Conn, error) {
 	o = o.withDefaults()
+	if IsLocal(host) {
+		return dialLocal(ctx, o)
+	}
 	hops, err := route(ctx, host, o)
 	if err != nil {
 		return nil, err

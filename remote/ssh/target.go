@@ -45,6 +45,7 @@ type hop struct {
 	algorithms   algorithms
 	timeout      time.Duration // ConnectTimeout; 0 if it is not set
 	bastion      bool
+	local        bool // it is this computer
 }
 
 func (h hop) address() string { return net.JoinHostPort(h.host, strconv.Itoa(h.port)) }

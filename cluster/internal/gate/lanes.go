@@ -30,7 +30,7 @@ func isSetup(l plan.Lane) bool { return l == setupServers || l == setupWorkers }
 // actsAtOnce reports whether a step can break a host without restarting a service.
 func actsAtOnce(s step.Step) bool {
 	switch s.(type) {
-	case step.Files, step.Module, step.Sysctl, step.Sysctls:
+	case step.Files, step.Packages, step.Module, step.Sysctl, step.Sysctls:
 		return true
 	}
 	return false

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
@@ -17,7 +18,8 @@ import (
 
 type initOptions struct {
 	session.Flags
-	kube cluster.Kubeconfig
+	kube  cluster.Kubeconfig
+	local bool
 }
 
 // NewInitCommand returns the command init.
@@ -26,17 +28,18 @@ func NewInitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "init",
 		Short:   "Install a cluster",
-		Example: "muster init\nmuster init -f prod.yaml --use",
+		Example: "muster init\nmuster init -f prod.yaml --use\nsudo muster init --local",
 
 		SuggestFor: []string{"create", "deploy", "install", "up"},
 		Long: "Install a cluster on the hosts in the inventory. muster checks the hosts, installs the cluster, runs a test " +
 			"pod on every node, creates a backup, and adds the cluster to your kubeconfig.\n\n" +
 			"If the command fails or is interrupted, run it again to resume.",
 		Args: cobra.NoArgs,
-		RunE: o.RunE(session.Changes, o.run),
+		RunE: console.RunE(o.start),
 	}
 	o.AddRun(cmd)
 	session.AddKubeconfig(cmd, &o.kube)
+	cmd.Flags().BoolVar(&o.local, "local", false, "make this machine a cluster of one, without SSH; writes the inventory if there is none")
 	o.AddYes(cmd)
 	return cmd
 }

@@ -99,7 +99,15 @@ func (f *Flags) With(ctx context.Context, s console.Streams, a Access, run func(
 	if o.SSH.Debug != nil && c.Pool.Bundle != nil {
 		o.SSH.Debug("inventory " + c.File + ", bundle " + c.Pool.Bundle.Dir())
 	}
-	return c.PrintFindings(run(c))
+	handOver, err := useCallersKubeconfig(c.Inventory)
+	if err != nil {
+		return err
+	}
+	err = c.PrintFindings(run(c))
+	if failed := handOver(); failed != nil {
+		s.Warn("your kubeconfig may belong to root: " + failed.Error())
+	}
+	return err
 }
 
 // confirm has the person type the cluster's name.
