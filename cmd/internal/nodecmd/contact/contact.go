@@ -29,6 +29,14 @@ type state struct {
 	since    time.Time            // the end of the last interruption
 }
 
+// served records that a request has succeeded.
+func (s *state) served(now time.Time) {
+	if now.Sub(s.answered) > gap {
+		s.since = now
+	}
+	s.answered = now
+}
+
 // confirmed returns the latest time at which the control plane was in contact. ok is false until an interruption has settled.
 func (s *state) confirmed(now time.Time) (at time.Time, ok bool) {
 	at = now

@@ -25,6 +25,7 @@ func TestVerdictsAreHeld(t *testing.T) {
 		{name: "all workers die, and a control plane has pods", workers: 2, silent: 2, shared: true, outage: forever, from: 45, to: 52},
 		{name: "cut off briefly", workers: 2, silent: 2, outage: 25, from: 55, to: 65},
 		{name: "cut off for 15 minutes", workers: 50, silent: 50, outage: 900, from: 930, to: 940},
+		{name: "etcd elects a leader", shared: true, stall: true, outage: 5, from: 14, to: 14},
 		{name: "etcd stalls for 15 minutes", shared: true, stall: true, outage: 900, from: 930, to: 940},
 	} {
 		s := state{workers: map[string]time.Time{}, shared: test.shared}
@@ -42,7 +43,7 @@ func TestVerdictsAreHeld(t *testing.T) {
 				if at, ok := s.confirmed(now); ok {
 					lease = at
 				}
-				s.answered = now
+				s.served(now)
 			}
 			if second >= 14 && now.Sub(lease) <= 10*time.Second {
 				break

@@ -63,7 +63,7 @@ var errUnsettled = errors.New("waiting for steady heartbeats and answers from th
 
 // renew writes the Lease. After an interruption it only reads it, to find out whether etcd answers.
 func (k *Keeper) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, gap-interval)
+	ctx, cancel := context.WithTimeout(ctx, interval) // a request that an election of etcd has lost is no interruption yet
 	defer cancel()
 	k.mu.Lock()
 	at, ok := k.state.confirmed(time.Now())
@@ -81,7 +81,7 @@ func (k *Keeper) renew(ctx context.Context) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.state.answered = time.Now()
+	k.state.served(time.Now())
 	if !ok {
 		return errUnsettled
 	}
