@@ -39,7 +39,11 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	}
 	d, err := quiet.compare(ctx, s, err, Converge{})
 	if refused, is := errors.AsType[*RefusedError](err); is {
-		found[refused.Host] = append(found[refused.Host], diagnose.About("", "apply-fails", "`muster apply` would refuse to run", refused.Error()))
+		host := refused.Host
+		if _, known := c.Inventory.Host(host); !known {
+			host = hosts[0]
+		}
+		found[host] = append(found[host], diagnose.About("", "apply-fails", "`muster apply` would refuse to run", refused.Error()))
 	}
 	for host, steps := range d.Drifted {
 		// Only backups read the copy of the inventory.

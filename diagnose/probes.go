@@ -81,6 +81,8 @@ var probeFaults = FaultTable{
 		"look for disk errors in `dmesg`, and make the directory writable again; `findmnt -T SUBJECT` shows its mount"},
 	{"kubelet-untested", "kubelet", "`muster status` tests the runtime and the network of a node without its kubelet",
 		"if that is not intended, check the node's capacity and the policies; the whole test needs room for one pod with the label muster/test in kube-system"},
+	{"heartbeat-lost", "kubelet", "nodes are Ready now, and become NotReady within 20 minutes",
+		"`journalctl -u kubelet -g lease` on HOST shows why; if it is all nodes, check the arguments of the API server, and webhooks for Leases"},
 	{"pod-logs", "kubelet", "`kubectl logs` fails or prints nothing for the pods of one node",
 		"check that /var/log/pods on that host is writable, and see `journalctl -u kubelet`"},
 	{"addon-down", "pod", "CoreDNS or an add-on has no pod that is ready",

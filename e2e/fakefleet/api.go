@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
@@ -85,6 +86,8 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 		return fmt.Appendf(nil, "apiserver_encryption_config_controller_last_config_info{hash=%q} 1\n", encryption.Hash([]byte(m.read(encryption.Path)))), nil
 	case !m.reachesEtcd():
 		return nil, &host.StatusError{Code: http.StatusInternalServerError, Message: "etcdserver: no leader"}
+	case strings.HasPrefix(c.Path, kube.In(kube.Leases, "kube-node-lease")+"/"): // in the model, the Node shows a silent kubelet at once
+		return []byte(`{"spec": {"renewTime": "2200-01-01T00:00:00Z"}}`), nil
 	case strings.HasPrefix(c.Path, "/readyz"):
 		return []byte("ok"), nil
 	}

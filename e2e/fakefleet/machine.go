@@ -199,7 +199,7 @@ func (m *Machine) bootID() string { return fmt.Sprint(m.Name, "-boot-", m.boots)
 
 // bootSysctls sets the parameters that muster knows to 7, which it never wants, and then applies its file.
 func (m *Machine) bootSysctls() error {
-	values := map[string]string{"vm.swappiness": "60"}
+	values := map[string]string{"vm.swappiness": "60", "net.ipv4.neigh.default.gc_thresh3": "1024"}
 	for _, s := range (phases.Cluster{Inventory: inventory.Inventory{}}).Sysctl().Settings() {
 		values[s.Key] = "7"
 	}

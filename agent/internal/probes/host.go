@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -73,4 +74,28 @@ func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return kube.Read[diagnose.Node](host.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))
+}
+
+// heartbeat finds a kubelet that does not renew its Lease. If that happens on all nodes, they stay Ready for many minutes (kube.ContactLease).
+func heartbeat(ctx context.Context, h *host.Host) *diagnose.Finding {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := repeat(ctx, h, hasLease, timeout); err != nil {
+		return diagnose.About("", "heartbeat-lost", "the kubelet's heartbeats do not arrive", err.Error())
+	}
+	return nil
+}
+
+// hasLease compares times of this host's own clock.
+func hasLease(ctx context.Context, h *host.Host) error {
+	type spec struct {
+		RenewTime            time.Time
+		LeaseDurationSeconds float64
+	}
+	path := kube.Object(kube.Leases, "kube-node-lease", field(h, facts.ClusterFile, "host"))
+	lease, err := kube.Read[struct{ Spec spec }](host.Reader(ctx, h.API, asKubelet), path)
+	if err == nil && h.Now().Sub(lease.Spec.RenewTime).Seconds() > lease.Spec.LeaseDurationSeconds {
+		return errors.New("its Lease has expired")
+	}
+	return err
 }

@@ -52,6 +52,9 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 	for i, s := range present {
 		results[s.Unit] = findings[i]
 	}
+	if results.Passed("node") && results.Passed(templates.KubeletService) {
+		results["heartbeat"] = heartbeat(ctx, h)
+	}
 	return results
 }
 
