@@ -25,7 +25,7 @@ linters:
     depguard:
       rules:
         ssh:
-          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/sshtest/*.go", "!**/e2e/fakefleet/*.go", "!**/bundle/signature*.go", "!**/internal/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backup/target/*.go", "!**/internal/sshkey/*.go"]
+          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/ssh/internal/*/*.go", "!**/remote/sshtest/*.go", "!**/e2e/fakefleet/*.go", "!**/bundle/signature*.go", "!**/internal/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backup/target/*.go", "!**/internal/sshkey/*.go"]
           deny:
             - pkg: golang.org/x/crypto/ssh
               desc: host keys are checked in one place, remote/ssh

@@ -307,6 +307,9 @@ func (a *Agent) compare(ctx context.Context) error {
 		return err
 	}
 	now, err := Snapshot(ctx, a.Host, a.kernel())
+	if list, _ := os.ReadFile(a.Host.Path(step.PackagesPath)); slices.Contains(strings.Fields(string(list)), "nftables") {
+		now = slices.DeleteFunc(now, func(line string) bool { return strings.HasPrefix(line, "nft ") }) // the rules could not be read before
+	}
 	a.removed.notes = append(a.removed.notes, Difference(before, now)...)
 	return err
 }

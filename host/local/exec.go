@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"strings"
@@ -54,6 +55,9 @@ func (Exec) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]byte, e
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		return stdout.Bytes(), &ExitError{argv, exit.ExitCode(), string(stderr.data)}
+	}
+	if errors.Is(err, exec.ErrNotFound) { // callers test for the same error as with a path
+		return nil, fmt.Errorf("run %s: %w (%w)", argv[0], fs.ErrNotExist, exec.ErrNotFound)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("run %s: %w", argv[0], err)
