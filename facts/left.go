@@ -62,6 +62,7 @@ func (g gatherer) cluster(ctx context.Context) {
 	if g.facts.Cluster != "" {
 		g.facts.Installed = slices.DeleteFunc(services.Units(services.All()), func(unit string) bool { return !g.exists(templates.UnitDir + "/" + unit) })
 	} else {
+		g.facts.MarkLost = g.exists(templates.UnitDir + "/" + templates.RenewTimer)
 		g.left()
 	}
 	g.dropIns()

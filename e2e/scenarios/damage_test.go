@@ -185,6 +185,7 @@ func knownDamages() []damage {
 			name: "routes hidden", release: "ip route flush type blackhole", advice: "remove what hides",
 			inject: "ip route add blackhole $(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/24$/, 25, $1); print $1 }')",
 		}, "has no route"),
+		on("cp-1", damage{name: "mark deleted", inject: "rm /etc/muster/cluster"}, "is missing or damaged"),
 		on("cp-1", blocked("tcp", 7445), "renew its certificates"),
 	}
 }

@@ -67,6 +67,10 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 		if !ok {
 			continue
 		}
+		if f.MarkLost && !slices.Contains(demote, "cluster") { // other checks would take its services and data for those of another cluster
+			findings = append(findings, lostMark(inv, h))
+			continue
+		}
 		s := subject{inventory: inv, mark: Mark(inv, h), host: h, facts: f, twins: same[f.Machine], namesakes: without(names[f.Hostname], h.Name), skew: f.Offset - median, rules: rules}
 		for _, c := range checks {
 			measured := c.judge(s)

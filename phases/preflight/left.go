@@ -166,7 +166,7 @@ func Fixes(inv inventory.Inventory, all map[string]facts.Facts) (fixes map[strin
 	fixes, busy = make(map[string]step.List), make(map[string]string)
 	for _, h := range inv.Hosts {
 		f, ok := all[h.Name]
-		if !ok || f.Cluster != "" {
+		if !ok || f.Cluster != "" || f.MarkLost {
 			continue
 		}
 		s := subject{inventory: inv, host: h, facts: f}

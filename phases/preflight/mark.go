@@ -180,3 +180,12 @@ func changed(s subject) string {
 	}
 	return strings.Join(differences, "; ")
 }
+
+// lostMark leaves it to the operator to confirm which cluster the host belongs to.
+func lostMark(inv inventory.Inventory, h inventory.Host) Finding {
+	return Finding{
+		Host: h.Name, Check: "cluster", Severity: Error, Wanted: "no cluster, or this one",
+		Measured: "muster has installed it, and " + facts.ClusterFile + " is missing or damaged",
+		Remedy:   fmt.Sprintf("`echo %s: %s >%s` on %s confirms that it is a host of this cluster; then run `muster apply`", facts.MarkCluster, inv.Cluster, facts.ClusterFile, h.Name),
+	}
+}

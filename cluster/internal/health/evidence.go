@@ -74,7 +74,11 @@ func (l *look) addChecks() {
 		}
 	}
 	for _, c := range preflight.Check(l.cluster.Inventory, l.facts, nil) {
-		if counts[c.Check] {
+		if l.facts[c.Host].MarkLost {
+			f := diagnose.About("", "other-mark", c.Measured)
+			f.Remedy = c.Remedy
+			l.host(c.Host).found(f)
+		} else if counts[c.Check] {
 			f := diagnose.About(c.Check, "host-check", "check "+c.Check+": "+c.Measured, "wanted: "+c.Wanted)
 			f.Remedy = c.Remedy
 			l.host(c.Host).found(f)
