@@ -132,7 +132,7 @@ func frozen(unit string) damage {
 
 func blocked(network string, port int) damage {
 	const rule = `nft 'add table inet damage; add chain inet damage in { type filter hook input priority -10; }; add rule inet damage in %s dport %d drop'`
-	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft 'add table inet damage; delete table inet damage'", advice: "remove the rule"}
+	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft 'add table inet damage; delete table inet damage'", advice: fmt.Sprint("remove the rule|connect to its port ", port)}
 }
 
 func readOnly(dir string) damage {
@@ -186,6 +186,7 @@ func knownDamages() []damage {
 			inject: "ip route add blackhole $(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/24$/, 25, $1); print $1 }')",
 		}, "has no route"),
 		on("cp-1", damage{name: "mark deleted", inject: "rm /etc/muster/cluster"}, "is missing or damaged"),
+		on("w-1", blocked("tcp", 10250), "port 10250"),
 		on("cp-1", blocked("tcp", 7445), "renew its certificates"),
 	}
 }
