@@ -46,7 +46,7 @@ func (s State) refuseSecondCluster(inv inventory.Inventory) error {
 // A plan would begin an empty cluster with new CAs, whose kubelets end all pods.
 func (s State) refuseEmptyControlPlanes(c *Cluster) error {
 	for _, name := range c.ControlPlanes() {
-		if f, asked := s.Facts[name]; !asked || f.Cluster != "" {
+		if f, asked := s.Facts[name]; !asked || f.Cluster != "" || f.MarkLost {
 			return nil
 		}
 	}

@@ -67,7 +67,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 		if !ok {
 			continue
 		}
-		if f.MarkLost && !slices.Contains(demote, "cluster") { // other checks would take its services and data for those of another cluster
+		if f.MarkLost { // other checks would take its services and data for those of another cluster
 			findings = append(findings, lostMark(inv, h))
 			continue
 		}
