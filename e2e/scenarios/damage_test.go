@@ -187,6 +187,7 @@ func knownDamages() []damage {
 		}, "has no route"),
 		on("cp-1", damage{name: "mark deleted", inject: "rm /etc/muster/cluster"}, "is missing or damaged"),
 		on("w-1", blocked("tcp", 10250), "port 10250"),
+		on("w-1", damage{name: "unit deleted before a reload", inject: "rm /etc/systemd/system/flanneld.service && systemctl daemon-reload"}, "flanneld.service"),
 		on("cp-1", blocked("tcp", 7445), "renew its certificates"),
 	}
 }

@@ -128,7 +128,8 @@ func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name strin
 	stale, _ := props["NeedDaemonReload"].(bool)
 	// systemd lists a directory again only if its time has changed, so it misses a file that is created within the same tick
 	// of the kernel's clock as another one (unit_file_build_name_map).
-	stale = stale || props["LoadState"] == "not-found"
+	// A running unit whose file was missing at the last reload has the state "error" once the file is back.
+	stale = stale || props["LoadState"] != "loaded"
 	// NeedDaemonReload compares only the file that was loaded, not one that hides the unit of a package now.
 	if loaded, _ := props["FragmentPath"].(string); loaded != "" && path.Dir(loaded) != path.Dir(bootDir) {
 		_, err := os.Lstat(path.Join(path.Dir(bootDir), name))
