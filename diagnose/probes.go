@@ -79,6 +79,8 @@ var probeFaults = FaultTable{
 		"`systemctl reload-or-restart SUBJECT` on HOST starts it again; if that does not help, see `journalctl -u SUBJECT`"},
 	{"disk-read-only", "unit", "pods stay in ContainerCreating, or a service ends with \"read-only file system\"",
 		"look for disk errors in `dmesg`, and make the directory writable again; `findmnt -T SUBJECT` shows its mount"},
+	{"admins-denied", "API server", "kubectl answers Forbidden with the kubeconfig of `muster init`",
+		"`muster apply` restores the ClusterRoleBinding muster:cluster-admins"},
 	{"kubelet-untested", "kubelet", "`muster status` tests the runtime and the network of a node without its kubelet",
 		"if that is not intended, check the node's capacity and the policies; the whole test needs room for one pod with the label muster/test in kube-system"},
 	{"heartbeat-lost", "kubelet", "nodes are Ready now, and become NotReady within 20 minutes",

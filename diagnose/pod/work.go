@@ -4,6 +4,7 @@ package pod
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/pki"
 )
 
 // The objects of TryWork. The pod meets the restricted Pod Security Standard. It fits any node, so that the scheduler runs
@@ -50,6 +52,9 @@ func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.
 		return []diagnose.Finding{*diagnose.NotCreated("pod", err)}
 	}
 	var all []diagnose.Finding
+	if w.deniesAdmins(ctx) {
+		all = append(all, *diagnose.About("", "admins-denied", "the group "+pki.GroupAdmins+" of the operators' kubeconfigs has lost its rights"))
+	}
 	idle := map[string]bool{}
 	for _, one := range []actor{
 		{"kube-controller-manager", "ReplicaSet", kube.In(kube.ReplicaSets, kube.System), workReplicaSet},
@@ -140,4 +145,16 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 		}
 	}
 	return ""
+}
+
+// deniesAdmins asks for the rights of operators. All other probes use credentials that need no role.
+func (w work) deniesAdmins(ctx context.Context) bool {
+	const review = `{"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
+"spec": {"groups": ["` + pki.GroupAdmins + `"], "resourceAttributes": {"verb": "*", "group": "*", "resource": "*"}}}`
+	var answer struct{ Status *struct{ Allowed bool } }
+	body, err := w.host.API.Call(ctx, w.as, host.Call{
+		Method: http.MethodPost, Path: kube.Group("authorization.k8s.io/v1") + "/subjectaccessreviews", ContentType: "application/json", Body: []byte(review),
+	})
+	// Without this API no log can be read, which is a finding of its own.
+	return err == nil && json.Unmarshal(body, &answer) == nil && answer.Status != nil && !answer.Status.Allowed
 }

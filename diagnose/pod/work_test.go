@@ -5,6 +5,7 @@ package pod_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -26,6 +27,8 @@ type workAPI struct {
 func (a workAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
 	has := func(text string) bool { return text != "" && strings.Contains(c.Path, text) }
 	switch {
+	case has("subjectaccessreviews"):
+		return fmt.Appendf(nil, `{"status": {"allowed": %t}}`, !has(a.refuses)), nil
 	case c.Method == http.MethodPost && has(a.refuses):
 		return nil, &a.refusal
 	case c.Method == http.MethodPost && !has("dryRun"):
@@ -51,6 +54,7 @@ func TestTryWork(t *testing.T) {
 		"policy for all":   {workAPI{refuses: "pods", refusal: host.StatusError{Code: 400}}, []string{"work-untested"}},
 		"dead webhook":     {workAPI{refuses: "pods", refusal: host.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
 		"no writes":        {workAPI{refuses: "kube-system", refusal: host.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
+		"no admins":        {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
 		"no controllers":   {workAPI{idle: "replicasets"}, []string{"program-idle"}},
 		"no scheduler":     {workAPI{idle: "pods"}, []string{"program-idle"}},
 	} {
