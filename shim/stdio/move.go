@@ -11,18 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxSplice is the maximum for one splice, and the capacity of the pipes of a busy stream.
-const maxSplice = 256 << 10
-
-// busyAfter is how much a stream moves before its pipes grow. Larger pipes need fewer wakeups, but hold more memory when they are full.
-const busyAfter = 16 << 20
-
-// grow enlarges those of the files that are pipes.
-func grow(files ...syscall.RawConn) {
-	for _, f := range files {
-		_ = f.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, maxSplice) }) // the former size works too
-	}
-}
+// maxSplice is the maximum for one splice: the capacity of a pipe.
+const maxSplice = 64 << 10
 
 // move copies from one file to another until the end of the input, until one of
 // them is closed, or until the deadline of from. It returns the number of bytes,
@@ -42,9 +32,6 @@ func move(to, from *os.File) (moved int64, err error) {
 	appends := isRegular(to)
 	for {
 		n, full, err := splice(out, in, appends)
-		if moved < busyAfter && moved+n >= busyAfter {
-			grow(in, out)
-		}
 		moved += n
 		switch {
 		case errors.Is(err, unix.EINVAL):
