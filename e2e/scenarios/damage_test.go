@@ -132,7 +132,11 @@ func frozen(unit string) damage {
 
 func blocked(network string, port int) damage {
 	const rule = `nft 'add table inet damage; add chain inet damage in { type filter hook input priority -10; }; add rule inet damage in %s dport %d drop'`
-	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft 'add table inet damage; delete table inet damage'", advice: fmt.Sprint("remove the rule|connect to its port ", port)}
+	advice := "remove the rule"
+	if port == 10250 { // the API servers find this one
+		advice = "connect to its port 10250"
+	}
+	return damage{name: fmt.Sprintf("port %s %d blocked", network, port), inject: fmt.Sprintf(rule, network, port), release: "nft 'add table inet damage; delete table inet damage'", advice: advice}
 }
 
 func readOnly(dir string) damage {

@@ -170,15 +170,18 @@ func (c *campaign) follow(t *testing.T, group []damage, cause string) (how strin
 	case len(advised) > 0:
 		how = "by hand, as advised"
 		c.repair(t, advised)
+		if strings.Contains(cause, "run `muster apply`") {
+			args = []string{"apply"}
+		}
 	case command == nil:
 		err = errors.New("the first remedy does not fit the fault")
 	case command[1] != "":
 		args = strings.Fields(command[1])
 	default:
 		_, err = c.hosts.Run(t.Context(), command[3], command[2])
-	}
-	if err == nil && args == nil && strings.Contains(cause, "run `muster apply`") {
-		args = []string{"apply"}
+		if err == nil && strings.Contains(cause, "; then run `muster apply`") {
+			args = []string{"apply"}
+		}
 	}
 	if args == nil {
 		return how, false, err

@@ -28,14 +28,14 @@ func TestPressure(t *testing.T) {
 	t.Run("the control plane is cut off", func(t *testing.T) {
 		u.ridesOut(t, func() {
 			must(t, u.lab.Cut(t.Context(), "cp-1"))
-			time.Sleep(*outageLength)
+			time.Sleep(*outageLength) // the length of the fault
 			must(t, u.lab.Mend(t.Context(), "cp-1"))
 		})
 	})
 	t.Run("etcd stalls", func(t *testing.T) {
 		u.ridesOut(t, func() {
 			u.on(t, "cp-1", "systemctl freeze etcd")
-			time.Sleep(*outageLength)
+			time.Sleep(*outageLength) // the length of the fault
 			u.on(t, "cp-1", "systemctl thaw etcd")
 		})
 		if log := u.on(t, "cp-1", "journalctl -u muster-reconciler"); strings.Contains(log, "which hangs") {
