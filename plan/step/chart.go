@@ -4,7 +4,6 @@ package step
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -120,8 +119,10 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 	h = h.WithAPI(host.RetryingAPI{API: h.API})
 	last, err := c.unblock(ctx, h)
 	if err == nil && last.exists() {
-		// The dry run needs the new kinds.
-		err = cmp.Or(c.updateDefinitions(ctx, h), c.keepsData(ctx, h))
+		err = c.updateDefinitions(ctx, h) // the dry run of keepsData needs the new kinds
+	}
+	if err == nil && last.exists() {
+		err = c.keepsData(ctx, h)
 	}
 	if err == nil {
 		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntry(t.Releases, c.release()) })

@@ -42,7 +42,7 @@ func (c Chart) updateDefinitions(ctx context.Context, h *host.Host) error {
 			return err
 		}
 		_, group, _ := strings.Cut(o.Name, ".")
-		own := live.Metadata.onlyOfHelm()
+		own := len(live.Metadata.ManagedFields) > 0 && !live.Metadata.shared(helmManager)
 		installed[group] = installed[group] || own
 		if own || host.IsNotFound(err) {
 			byGroup[group] = append(byGroup[group], definition)
@@ -58,19 +58,6 @@ func (c Chart) updateDefinitions(ctx context.Context, h *host.Host) error {
 
 // downloadLines are printed before the output of a command for a chart in a registry.
 var downloadLines = regexp.MustCompile(`^((Pulled|Digest): .*\n)+`)
-
-// onlyOfHelm reports whether Helm has installed an object from a directory crds, and no other client applies it.
-func (o ownership) onlyOfHelm() bool {
-	own := false
-	for _, f := range o.ManagedFields {
-		if f.Manager == helmManager {
-			own = true
-		} else if f.Operation == "Apply" && f.Subresource == "" {
-			return false
-		}
-	}
-	return own && o.Annotations["kubectl.kubernetes.io/last-applied-configuration"] == "" && o.Annotations["meta.helm.sh/release-name"] == ""
-}
 
 // establish applies definitions, and waits until their kinds are served.
 func establish(ctx context.Context, h *host.Host, definitions []Object) error {

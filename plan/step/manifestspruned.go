@@ -106,7 +106,7 @@ const finalizerTimeout = 3 * time.Minute
 // remove deletes an object, and waits for that: its controller may be the next one.
 func (p ManifestsPruned) remove(ctx context.Context, h *host.Host, object string) error {
 	var o struct{ Metadata ownership }
-	if err := getObject(ctx, h, p.As, object, &o); err != nil || holdsData(collection(object)) || o.Metadata.shared() {
+	if err := getObject(ctx, h, p.As, object, &o); err != nil || holdsData(collection(object)) || o.Metadata.shared(manifestsRecord) {
 		return err
 	}
 	if _, err := h.API.Call(ctx, p.As, host.Call{Method: http.MethodDelete, Path: object + "?propagationPolicy=Background"}); err != nil { // also the pods of a Job
@@ -128,11 +128,11 @@ type ownership struct {
 	ManagedFields []struct{ Manager, Operation, Subresource string }
 }
 
-// shared reports whether another client applies the object too, or has created it again.
-func (o ownership) shared() bool {
+// shared reports whether a client other than the manager applies the object too, or has created it again.
+func (o ownership) shared(manager string) bool {
 	own := len(o.ManagedFields) == 0 // as an object with only a name has
 	for _, f := range o.ManagedFields {
-		if f.Manager == manifestsRecord {
+		if f.Manager == manager {
 			own = true
 		} else if f.Operation == "Apply" && f.Subresource == "" {
 			return true

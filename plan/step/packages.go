@@ -91,7 +91,10 @@ func (p Packages) DoReporting(ctx context.Context, h *host.Host, report func(str
 		return fmt.Errorf("%s cannot install %s: %w; give the host a repository with these packages, or install them by hand", p.Manager, strings.Join(missing, ", "), err)
 	}
 	earlier, err := readIfExists(h, PackagesPath)
-	return cmp.Or(err, h.WriteFile(PackagesPath, 0o600, "", strings.NewReader(earlier+strings.Join(missing, "\n")+"\n")))
+	if err != nil {
+		return err
+	}
+	return h.WriteFile(PackagesPath, 0o600, "", strings.NewReader(earlier+strings.Join(missing, "\n")+"\n"))
 }
 
 // packageLock matches the errors of apt and zypper while another process has their lock. dnf waits by itself.
