@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
 	"path"
 	"regexp"
@@ -125,8 +124,8 @@ func chartArchive(data []byte) (problem, hint string) {
 }
 
 func chartValues(text []byte) (problem, hint string) {
-	if line := pastedSpace(text); line > 0 {
-		return fmt.Sprintf("has %s on line %d", noBreakSpace, line), useSpace
+	if problem := pastedProblem(text); problem != "" {
+		return problem, useSpace
 	}
 	if err := yaml.Unmarshal(text, new(map[string]yaml.Node)); err != nil {
 		return "is not a YAML mapping: " + strings.Join(strings.Fields(yamlerror.Locate(text, err).Error()), " "), ""

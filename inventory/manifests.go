@@ -3,7 +3,6 @@
 package inventory
 
 import (
-	"fmt"
 	"os"
 	"path"
 	"slices"
@@ -88,12 +87,13 @@ const noObjects = "has no objects"
 func manifest(text []byte) (problem, hint string) {
 	const want = "write the path of a file for `kubectl apply -f`, such as the output of `helm template`"
 	all, err := objects.Parse(string(text))
-	switch line := pastedSpace(text); {
+	switch {
 	case sops.Encrypted(string(text)):
 		return "is encrypted with sops", "list it in the top-level key `manifests`"
-	case err != nil && line > 0:
-		return fmt.Sprintf("has %s on line %d", noBreakSpace, line), useSpace
 	case err != nil:
+		if problem := pastedProblem(text); problem != "" {
+			return problem, useSpace
+		}
 		return "is no manifest: " + err.Error(), want
 	case len(all) == 0:
 		return noObjects, want

@@ -5,6 +5,7 @@ package inventory
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -49,6 +50,14 @@ func pastedIn(n *yaml.Node) int {
 		}
 	}
 	return 0
+}
+
+// pastedProblem describes the result of pastedSpace for a file that the inventory refers to, or returns "".
+func pastedProblem(text []byte) string {
+	if line := pastedSpace(text); line > 0 {
+		return fmt.Sprintf("has %s on line %d", noBreakSpace, line)
+	}
+	return ""
 }
 
 // typed is merged for a file that a person edits. A stored copy has to open whatever it has.
