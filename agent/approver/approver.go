@@ -35,7 +35,7 @@ import (
 const Signer = "kubernetes.io/kubelet-serving"
 
 // HostsPath is where the ConfigMap with each host's address is.
-const HostsPath = kube.SystemConfigMaps + "/muster-hosts"
+const HostsPath = kube.SystemConfigMaps + "/" + kube.HostsConfigMap
 
 // API is the part of the API server's API that the approver uses.
 type API interface {
