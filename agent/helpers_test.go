@@ -24,10 +24,16 @@ type kernel struct {
 	world  *steptest.World
 	links  []string
 	routes []netip.Prefix
+	// lingers is how many more lists have the device of a pod that has ended.
+	lingers int
 }
 
 func (k *kernel) Network(context.Context) ([]string, error) {
 	var lines []string
+	if k.lingers > 0 {
+		k.lingers--
+		lines = append(lines, "link veth1234 veth")
+	}
 	for _, l := range k.links {
 		lines = append(lines, "link "+l)
 	}

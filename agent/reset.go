@@ -306,12 +306,25 @@ func (a *Agent) compare(ctx context.Context) error {
 	if err != nil || before == nil {
 		return err
 	}
+	a.awaitPodLinks(ctx, before)
 	now, err := Snapshot(ctx, a.Host, a.kernel())
 	if list, _ := os.ReadFile(a.Host.Path(step.PackagesPath)); slices.Contains(strings.Fields(string(list)), "nftables") {
 		now = slices.DeleteFunc(now, func(line string) bool { return strings.HasPrefix(line, "nft ") }) // the rules could not be read before
 	}
 	a.removed.notes = append(a.removed.notes, Difference(before, now)...)
 	return err
+}
+
+// awaitPodLinks waits for the end of veth devices that the snapshot lacks. The kernel deletes a pod's device together with its
+// network namespace, in a work queue (cleanup_net in net/core/net_namespace.c).
+func (a *Agent) awaitPodLinks(ctx context.Context, before []string) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	isNew := func(line string) bool { return strings.HasSuffix(line, " veth") && !slices.Contains(before, line) }
+	_ = poll.Until(ctx, func(ctx context.Context) (bool, error) { // the comparison reports those that stay
+		lines, err := a.kernel().Network(ctx)
+		return !slices.ContainsFunc(lines, isNew), err
+	})
 }
 
 // notRestored lists what the current step has not restored, with the reasons.

@@ -253,6 +253,12 @@ func TestResetShowsWhatIsLeft(t *testing.T) {
 	}
 }
 
+func TestResetWaitsForTheDevicesOfPods(t *testing.T) {
+	h, _ := lived(t)
+	h.kernel.lingers = 3
+	h.reset()
+}
+
 // The session that reset the host may install again, and reset that.
 func TestResetThenInstall(t *testing.T) {
 	h, before := lived(t)
