@@ -29,6 +29,9 @@ const (
 	// emulatedSSHTry is sshTry for a machine that QEMU emulates. A login there
 	// takes 5 to 15 seconds on two shared cores.
 	emulatedSSHTry = 10 * sshTry
+	// loginTries is how many of these periods the login for a command may take. Unlike a try, it is not repeated, and
+	// sshd shares the machine's one core with a whole control plane.
+	loginTries = 6
 )
 
 // SSH gives the command line of the system's ssh client for a machine; words
@@ -61,7 +64,7 @@ func (l *Lab) Stream(ctx context.Context, name, command string, in io.Reader, ou
 	if err != nil {
 		return err
 	}
-	client, err := l.dial(ctx, m)
+	client, err := l.dial(ctx, m, loginTries)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -108,7 +111,7 @@ func (l *Lab) WaitSSH(ctx context.Context, name string) error {
 		return err
 	}
 	for {
-		client, err := l.dial(ctx, m)
+		client, err := l.dial(ctx, m, 1)
 		if err == nil {
 			return client.Close()
 		}
@@ -128,8 +131,8 @@ func (l *Lab) WaitSSH(ctx context.Context, name string) error {
 	}
 }
 
-// dial opens a connection and logs in.
-func (l *Lab) dial(ctx context.Context, m machineRecord) (*ssh.Client, error) {
+// dial opens a connection and logs in, within the time of a number of tries.
+func (l *Lab) dial(ctx context.Context, m machineRecord, tries int) (*ssh.Client, error) {
 	signer, err := l.dir.ensureClientKey()
 	if err != nil {
 		return nil, err
@@ -142,7 +145,7 @@ func (l *Lab) dial(ctx context.Context, m machineRecord) (*ssh.Client, error) {
 	if l.record.systemOf(m).qemu {
 		limit = emulatedSSHTry
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(tries)*limit)
 	defer cancel()
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(m.SSHPort))
 	var dialer net.Dialer
