@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/diagnose/pod"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/underlay"
 )
 
@@ -161,14 +162,7 @@ func (t *try) end(ctx context.Context) error {
 	if t.pod != nil {
 		errs = append(errs, t.pod.Close(ctx))
 	}
-	deleting, failed := errgroup.WithContext(context.WithoutCancel(ctx))
-	deleting.SetLimit(32)
-	for _, o := range t.objects {
-		if failed.Err() == nil { // a later test deletes the rest
-			deleting.Go(func() error { return o.Close(ctx) })
-		}
-	}
-	errs = append(errs, deleting.Wait())
+	errs = append(errs, deletePods(ctx, t.objects))
 	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	for _, r := range t.reserved {
@@ -176,4 +170,20 @@ func (t *try) end(ctx context.Context) error {
 	}
 	t.pod, t.objects, t.services, t.servers, t.reserved = nil, nil, nil, nil, nil
 	return errors.Join(errs...)
+}
+
+// deletionsPerSecond limits the load that the test pods of a large cluster put on etcd when they end.
+const deletionsPerSecond = 100
+
+// deletePods continues when ctx has ended. It stops at the first error, as a later test deletes the rest.
+func deletePods(ctx context.Context, pods []*pod.Object) error {
+	deleting, failed := errgroup.WithContext(context.WithoutCancel(ctx))
+	deleting.SetLimit(32)
+	for i, o := range pods {
+		if i > 0 && !poll.Sleep(failed, time.Second/deletionsPerSecond) {
+			break
+		}
+		deleting.Go(func() error { return o.Close(ctx) })
+	}
+	return deleting.Wait()
 }

@@ -121,6 +121,7 @@ type Counts struct {
 	Commands       int   // over SSH
 	Starts         int   // of services, by muster
 	APIWrites      int   // by muster
+	TestPods       int   // that muster has created through the API; they are not among APIWrites
 }
 
 // Start boots machines, and writes an inventory with all of them.

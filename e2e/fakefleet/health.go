@@ -56,5 +56,12 @@ func (p *process) createForTest(r protocol.Request, w *protocol.Writer) error {
 	if r.Op == protocol.OpTestService {
 		return w.Value(connectivity.Service{Name: "test", Addresses: addresses})
 	}
+	err := p.locked(func() error {
+		p.fleet.counts.TestPods++
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	return w.Value(diagnose.Pod{UID: "test", Addresses: addresses})
 }

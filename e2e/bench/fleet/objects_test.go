@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/kubetest"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/kubernetes"
 )
 
@@ -62,8 +64,15 @@ func BenchmarkManyObjects(b *testing.B) {
 func BenchmarkStatusOfAThousand(b *testing.B) {
 	o, f := installed(b, 1000)
 	for b.Loop() {
+		created, most := f.Counts().TestPods, 0
+		stop := poll.Every(time.Second, func() {
+			now := f.Counts().TestPods
+			created, most = now, max(most, now-created)
+		})
 		c, _, err := o.run(f, o.command(b.Context(), f, "status"))
+		stop()
 		must(b, err)
+		b.ReportMetric(float64(most), "peak-pods/s")
 		b.ReportMetric(float64(c.memory)/1e6, "peak-MB")
 	}
 }
