@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -74,6 +75,17 @@ func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return kube.Read[diagnose.Node](host.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))
+}
+
+// refusedNode returns a finding if an error of readNode is the API server's decision. Other errors fail the balancer's probe.
+func refusedNode(h *host.Host, err error) *diagnose.Finding {
+	if host.IsNotFound(err) {
+		return diagnose.Absent(field(h, facts.ClusterFile, "host"))
+	}
+	if status, ok := errors.AsType[*host.StatusError](err); ok && status.Code == http.StatusForbidden {
+		return diagnose.About("", "kubelet-silent", "the kubelet may not read its Node", err.Error())
+	}
+	return nil
 }
 
 // heartbeat finds a kubelet that does not renew its Lease. If that happens on all nodes, they stay Ready for many minutes (kube.ContactLease).

@@ -39,6 +39,8 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 	if node, err := readNode(ctx, h); err == nil {
 		node.Spec.Unschedulable = false // which is a decision
 		results["node"] = node.Finding()
+	} else if f := refusedNode(h, err); f != nil {
+		results["node"] = f
 	}
 	all.Wait()
 	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != "unit-down" }) {

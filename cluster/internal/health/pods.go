@@ -23,12 +23,13 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 		return
 	}
 	if err != nil {
-		st.found(diagnose.Start(fmt.Sprintf("no pod could be tried: %v", err)))
+		pod.Finding = diagnose.Start(fmt.Sprintf("no pod could be tried: %v", err))
 	}
 	st.found(pod.Finding)
 	st.found(pod.Stray)
 	if pod.Finding == nil || severityOf(*pod.Finding) == diagnose.Error {
 		l.pods[i], st.Pod = pod, &Pod{Starts: len(pod.Addresses) > 0}
+		l.examined[i].Probes[probeSandbox] = pod.Finding
 	}
 }
 

@@ -27,6 +27,7 @@ const (
 	ProbeHost      = "host"      // muster-node answers
 	ProbeAdmission = "admission" // the API server and the kubelet admit a pod; a refusal is no fault by itself
 	ProbePod       = "pod"
+	probeSandbox   = "sandbox" // a pod starts, if need be without the API and the kubelet
 	ProbePeers     = "peers"
 	ProbeWork      = "work" // writes, a controller and the scheduler
 	ProbeAddons    = "add-ons"
