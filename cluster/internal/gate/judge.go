@@ -3,6 +3,7 @@
 package gate
 
 import (
+	"sync"
 	"cmp"
 	"context"
 	"slices"
@@ -52,6 +53,7 @@ func (g *Gate) probe(ctx context.Context, host string) *round {
 		return r
 	}
 	defer close(r.done)
+	g.gather(ctx, r)
 	g.probing <- struct{}{}
 	defer func() { <-g.probing }()
 
@@ -65,6 +67,20 @@ func (g *Gate) probe(ctx context.Context, host string) *round {
 	}
 	r.results, r.err = g.Probe(ctx, hosts)
 	return r
+}
+
+// gatherTime is how long a round waits for other hosts that are being changed. One that misses it waits for the whole round.
+const gatherTime = 500 * time.Millisecond
+
+// gather returns when all hosts with a slot have joined a round, or after gatherTime.
+func (g *Gate) gather(ctx context.Context, r *round) {
+	ctx, cancel := context.WithTimeout(ctx, gatherTime)
+	defer cancel()
+	_ = poll.Until(ctx, func(context.Context) (bool, error) { // the round begins in either case
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return len(r.hosts) >= len(g.hostsWith(func(p *progress) bool { return p.slots > 0 })), nil
+	})
 }
 
 func (g *Gate) controlPlaneFirst(hosts []string) []string {
@@ -103,18 +119,23 @@ func (g *Gate) judge(ctx context.Context, host string, timeout time.Duration, lo
 	}
 	begun := time.Now()
 	for attempt := 1; ; attempt++ {
+		var loggingIn sync.WaitGroup
+		var refused error
+		if login {
+			loggingIn.Go(func() { refused = g.Hosts.TryLogin(ctx, host) })
+		}
 		r := g.probe(ctx, host)
+		loggingIn.Wait()
 		if r.err != nil {
 			return nil, r.err
 		}
 		v := g.compare(host, r)
-		if v == nil && login {
-			if err := g.Hosts.TryLogin(ctx, host); err != nil {
-				v = &verdict{findings: []*diagnose.Finding{diagnose.Unreachable(err)}}
-				timeout = min(timeout, time.Second) // many failed logins would get this computer banned
-			}
+		login = refused != nil
+		if refused != nil {
+			v = &verdict{findings: []*diagnose.Finding{diagnose.Unreachable(refused)}}
 		}
-		if v == nil || timeout == 0 || attempt > 1 && time.Since(begun) >= timeout {
+		late := time.Since(begun) >= timeout || refused != nil // many failed logins would get this computer banned
+		if v == nil || timeout == 0 || attempt > 1 && late {
 			return v, context.Cause(ctx)
 		}
 		if attempt == 1 {
@@ -149,6 +170,7 @@ func (g *Gate) compare(host string, r *round) *verdict {
 		v.findings = append(v.findings, now[probe])
 	}
 	slices.SortStableFunc(v.findings, health.Compare)
+	v.findings = slices.CompactFunc(v.findings, func(a, b *diagnose.Finding) bool { return a.Says == b.Says })
 
 	other := r.results[r.witness]
 	own := slices.ContainsFunc(failed, func(probe string) bool { return other[probe] == nil || probe == health.ProbePeers })
