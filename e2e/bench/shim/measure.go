@@ -26,8 +26,10 @@ type result struct {
 	// sets where muster installs it.
 	favored map[string][]time.Duration
 	starts  map[int][]time.Duration // by the number of pods
-	output  throughput
-	memory  []usage // for each of podCounts
+	// rates and outputCPU have one throughput for each round.
+	rates     []float64
+	outputCPU []time.Duration
+	memory    []usage // for each of podCounts
 }
 
 // measure lets the contenders take turns, so that whatever else this computer
@@ -55,10 +57,13 @@ func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]
 		return nil, err
 	}
 	fmt.Fprintln(log, "phases measured")
-	for i, c := range all {
-		var err error
-		if results[i].output, err = writeMuch(c); err != nil {
-			return nil, fmt.Errorf("%s: %w", c.name, err)
+	for round := range outputRounds {
+		for i, c := range all {
+			t, err := writeMuch(c, fmt.Sprint("much-", round))
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", c.name, err)
+			}
+			results[i].rates, results[i].outputCPU = append(results[i].rates, t.rate), append(results[i].outputCPU, t.cpu)
 		}
 	}
 	fmt.Fprintln(log, "output measured")
@@ -196,8 +201,11 @@ type throughput struct {
 // much is how many bytes a container writes.
 const much = 1 << 30
 
-func writeMuch(c contender) (throughput, error) {
-	path, errors := filepath.Join(c.Dir, "much"), filepath.Join(c.Dir, "much.errors")
+// outputRounds is how often each shim does that, in turn.
+const outputRounds = 5
+
+func writeMuch(c contender, id string) (throughput, error) {
+	path, errors := filepath.Join(c.Dir, id), filepath.Join(c.Dir, id+".errors")
 	// Containerd's own shim wants both.
 	if err := unix.Mkfifo(path, 0o600); err != nil {
 		return throughput{}, err
@@ -214,7 +222,7 @@ func writeMuch(c contender) (throughput, error) {
 		}
 		read <- err
 	}()
-	ct, err := c.Start(shimtest.Spec{ID: "much", Args: []string{"head", "-c", fmt.Sprint(much), "/dev/zero"}, Stdout: path, Stderr: errors})
+	ct, err := c.Start(shimtest.Spec{ID: id, Args: []string{"head", "-c", fmt.Sprint(much), "/dev/zero"}, Stdout: path, Stderr: errors})
 	if err != nil {
 		return throughput{}, err
 	}

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,8 +39,10 @@ func render(where document.Place, o options, results []result) []byte {
 	})
 	head[0] = "output"
 	table(&b, head, func(row func(...string)) {
-		row(cells("MB/s through a fifo", results, func(r result) string { return fmt.Sprintf("%.0f", r.output.rate) })...)
-		row(cells("the shim's CPU time for a gigabyte, s", results, func(r result) string { return fmt.Sprintf("%.2f", r.output.cpu.Seconds()) })...)
+		row(cells(fmt.Sprintf("MB/s through a fifo, with the range of %d runs", outputRounds), results, func(r result) string {
+			return fmt.Sprintf("%.0f (%.0f to %.0f)", document.Median(r.rates), slices.Min(r.rates), slices.Max(r.rates))
+		})...)
+		row(cells("the shim's CPU time for a gigabyte, s", results, func(r result) string { return fmt.Sprintf("%.2f", document.Median(r.outputCPU).Seconds()) })...)
 	})
 	if len(results[0].memory) == 0 {
 		return b.Bytes()
@@ -70,6 +73,7 @@ func headlines(ours, theirs result) (all []document.Headline) {
 		add(startTitle(pods), func(r result) float64 { return document.Median(r.starts[pods]).Seconds() })
 	}
 	add("exec", func(r result) float64 { return document.Median(r.phases[phaseExec]).Seconds() })
+	add("time for a container's output", func(r result) float64 { return 1 / document.Median(r.rates) })
 	if last := len(ours.memory) - 1; last >= 0 {
 		add(fmt.Sprintf("shim's memory for %d pods", ours.memory[last].pods), func(r result) float64 { return r.memory[last].perPod() })
 	}
