@@ -41,6 +41,8 @@ type Cluster struct {
 	Options Options
 
 	opened time.Time
+	// sealed keeps plans from decrypting the user's files.
+	sealed bool
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
 	retired           error
 	unlock, stopWatch func() // may be nil

@@ -29,6 +29,9 @@ type Drift struct {
 	Drifted map[string][]string `json:"drifted"`
 	// Unknown has why a host, or a step on it, could not be checked. The host may be in Drifted too.
 	Unknown map[string]string `json:"unknown"`
+	// Issues are the causes that `muster status` would report without its test pods: the drift with what it breaks,
+	// failed runs, and other faults of the hosts.
+	Issues []Issue `json:"issues,omitempty"`
 	// Report has the differences of the steps.
 	Report plan.Report `json:"-"`
 }
@@ -42,7 +45,9 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	c.start(func(inventory.Host, error) bool { return true })
 	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
 	s, err := c.observe(ctx)
-	return c.compare(ctx, s, err, g)
+	d, err := c.compare(ctx, s, err, g)
+	d.Issues = c.review(ctx, s, &comparison{s, d, err})
+	return d, err
 }
 
 func (c *Cluster) newDrift() Drift {
@@ -155,14 +160,22 @@ func (d Drift) Err() error {
 	if len(d.Drifted)+len(d.Unknown) == 0 {
 		return nil
 	}
-	return &DriftError{slices.Sorted(maps.Keys(d.Drifted)), slices.Sorted(maps.Keys(d.Unknown))}
+	e := &DriftError{Drifted: slices.Sorted(maps.Keys(d.Drifted)), Unknown: slices.Sorted(maps.Keys(d.Unknown))}
+	if i := slices.IndexFunc(d.Issues, precedesApply); i >= 0 {
+		e.Remedy = d.Issues[i].Remedy
+	}
+	return e
 }
 
 // DriftError names the hosts that differ from the inventory, and those of which that is not known.
-type DriftError struct{ Drifted, Unknown []string }
+type DriftError struct {
+	Drifted, Unknown []string
+	// Remedy is what to do instead of `muster apply`, or before it. It is usually empty.
+	Remedy string
+}
 
 func (e *DriftError) Error() string {
-	drifted := "drift on " + prose.ShortList(e.Drifted) + ": `muster apply` removes it, or edit the inventory file to keep it"
+	drifted := "drift on " + prose.ShortList(e.Drifted) + ": " + cmp.Or(e.Remedy, "`muster apply` removes it, or edit the inventory file to keep it")
 	unknown := prose.ShortList(e.Unknown) + " could not be checked completely, and may have drifted"
 	switch {
 	case len(e.Unknown) == 0:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
@@ -23,21 +24,50 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
+// review returns the judgement of a cluster that has been observed; see health.Review. compared may be nil.
+func (c *Cluster) review(ctx context.Context, s State, compared *comparison) []Issue {
+	from := health.Sources{Differences: c.differences}
+	if compared != nil {
+		from.Differences = func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
+			return c.explain(ctx, hosts, *compared)
+		}
+	}
+	seen := health.Observed{Facts: s.Facts, NoAPI: s.NoNodes, Members: s.Members, Compared: compared != nil}
+	return health.Review(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, seen, from)
+}
+
+// comparison has the state that Cluster.compare was given, and its results.
+type comparison struct {
+	state State
+	drift Drift
+	err   error
+}
+
 // differences is health.Sources.Differences. It only adds explanations, so what cannot be compared is left out.
 func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
-	found := c.failedRuns(ctx, union(hosts, c.ControlPlanes()))
 	if c.retired != nil || c.Artifacts == nil || c.Options.Need != NeedAll {
-		return found
+		return c.explain(ctx, hosts, comparison{})
 	}
 	quiet := *c
 	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
 	quiet.Options.Events = func(Event) {}
+	quiet.sealed = true // sops may ask for a PIN
 	s, err := quiet.observe(ctx)
+	d, err := quiet.compare(ctx, s, err, Converge{})
+	for host, steps := range d.Drifted {
+		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return text == step.ManifestsAccepted{}.String() })
+	}
+	return c.explain(ctx, hosts, comparison{s, d, err})
+}
+
+// explain returns the findings about a comparison with the inventory, and about failed runs on the named hosts.
+func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparison) map[string][]*diagnose.Finding {
+	found := c.failedRuns(ctx, union(hosts, c.ControlPlanes()))
+	s, d, err := compared.state, compared.drift, compared.err
 	if host, f := s.lostKeysFinding(c.Inventory); f != nil {
 		found[host] = append(found[host], f)
 		return found
 	}
-	d, err := quiet.compare(ctx, s, err, Converge{})
 	if refused, is := errors.AsType[*RefusedError](err); is {
 		host := refused.Host
 		if _, known := c.Inventory.Host(host); !known {
@@ -47,7 +77,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	}
 	for host, steps := range d.Drifted {
 		// Only backups read the copy of the inventory.
-		steps = slices.DeleteFunc(steps, func(text string) bool {
+		steps = slices.DeleteFunc(slices.Clone(steps), func(text string) bool {
 			return strings.HasSuffix(text, templates.InventoryPath) || strings.HasSuffix(text, templates.InventoryFilesPath)
 		})
 		if len(steps) == 0 {
@@ -58,11 +88,18 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 			f.Subject = health.Objects
 		}
 		if s.Applied != nil {
-			f.Remedy = "another inventory was applied last: read `muster plan` before you run `muster apply` with this one"
+			f.Remedy = otherInventory
 		}
 		found[host] = append(found[host], f)
 	}
 	return found
+}
+
+const otherInventory = "another inventory was applied last: read `muster plan` before you run `muster apply` with this one"
+
+// precedesApply reports whether an issue is a reason not to answer drift with `muster apply`.
+func precedesApply(i Issue) bool {
+	return i.Fault == "keys-lost" || i.Fault == "last-run" || i.Remedy == otherInventory
 }
 
 // lostKeysFinding returns a control plane that lacks shared keys which no other one can supply, or a nil finding.

@@ -91,8 +91,12 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 // phases is what a phase plans from, if the named hosts join.
 func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 	former := s.formerControlPlanes(c.Inventory)
+	decrypt := sops.Decrypt
+	if c.sealed {
+		decrypt = nil
+	}
 	return s.revoked(phases.Cluster{
-		Decrypt:   sops.Decrypt,
+		Decrypt:   decrypt,
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),

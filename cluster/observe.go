@@ -53,6 +53,9 @@ type State struct {
 	// Kubeadm is what the API server of a cluster has until its adoption reaches the servers; see Assess.
 	Kubeadm *adopt.Objects
 
+	// Issues are set by Check. They are the causes that `muster status` would report without its test pods.
+	Issues []Issue
+
 	// Applied is nil unless another inventory was applied last.
 	Applied *Applied
 	// unassessed is why Observe has not read the Impact of an upgrade, or nil.

@@ -32,6 +32,7 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 		return s, nil, err
 	}
 	c.note(c.AnnounceEncapsulation(s))
+	s.Issues = c.review(ctx, s, nil)
 	return s, c.Findings(s, hosts, ignore), nil
 }
 

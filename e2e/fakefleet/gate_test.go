@@ -66,6 +66,16 @@ func TestAHarmfulChangeIsTakenBack(t *testing.T) {
 	if issues := st.Issues(); err != nil || st.Healthy || !strings.HasPrefix(issues[0].Remedy, "`muster undo`") {
 		t.Errorf("status: %+v, %v", issues, err)
 	}
+	// The other views have the same first cause, although they start no pod.
+	checked, _, err := c.Check(t.Context(), nil)
+	f.must(err)
+	drift, err := c.Drift(t.Context(), cluster.Converge{})
+	f.must(err)
+	for view, issues := range map[string][]cluster.Issue{"check": checked.Issues, "drift": drift.Issues} {
+		if want := st.Issues()[0]; len(issues) == 0 || issues[0].Says != want.Says || issues[0].Remedy != want.Remedy || len(issues[0].Symptoms) == 0 {
+			t.Errorf("%s: got %+v, want %+v", view, issues, want)
+		}
+	}
 
 	f.must(apply("", false)) // which repairs the hosts that are ill
 	for _, line := range slices.Concat(with(fakefleet.Poison), f.Violations(), f.Problems()) {

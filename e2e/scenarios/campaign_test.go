@@ -68,6 +68,8 @@ func TestHealth(t *testing.T) {
 	c := newCampaign(t, "e2e-health")
 	c.addSecondWorker(t)
 	t.Run("restrictions are no fault", c.restricted)
+	t.Run("a quota does not blind the gate", c.harmUnderQuota)
+	t.Run("check and drift name the same cause", c.viewsAgree)
 	t.Run("a busy cluster is green", c.busy)
 	t.Run("a starved node is no fault", c.starved)
 	t.Run("new name servers", c.newNameServers)

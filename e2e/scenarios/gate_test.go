@@ -33,6 +33,22 @@ func (c *campaign) restricted(t *testing.T) {
 	c.exits(t, 0, "quota", "status")
 }
 
+// harmUnderQuota applies a harmful change where no test pod can be created.
+func (c *campaign) harmUnderQuota(t *testing.T) {
+	c.kubectl(t, "-n", "kube-system", "create", "quota", "none", "--hard=pods=0")
+	defer c.kubectl(t, "-n", "kube-system", "delete", "quota", "none")
+	c.harm(t, harmfulChange{yaml: "sysctl: {user.max_net_namespaces: 0}"})
+}
+
+// viewsAgree freezes a service, which no check and no comparison of files can see.
+func (c *campaign) viewsAgree(t *testing.T) {
+	c.on(t, "w-1", "systemctl freeze muster-proxier")
+	defer c.on(t, "w-1", "systemctl thaw muster-proxier")
+	for command, code := range map[string]int{"status": 1, "check": 0, "drift": 0} {
+		c.exits(t, code, "`systemctl thaw muster-proxier.service`", command)
+	}
+}
+
 // busy has a process use all the CPU time that it gets on each node, with the weight of a pod, while the judge starts and deletes pods.
 func (c *campaign) busy(t *testing.T) {
 	for _, node := range c.nodes {

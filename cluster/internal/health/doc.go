@@ -10,5 +10,6 @@
 //   - Differences from the inventory, and failed runs. These are expensive, and are collected only after a probe has failed.
 //
 // The judgement is a pure function, which gives each finding a severity and marks it as a cause or as a symptom of one.
-// [Look] returns all of that. [Probe] returns only the probes of some hosts, which package gate compares before and after a change.
+// [Look] returns all of that, and [Review] what can be known without creating a pod. [Probe] returns only the probes of some
+// hosts, which package gate compares before and after a change.
 package health

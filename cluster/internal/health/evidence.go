@@ -86,10 +86,8 @@ func (l *look) addChecks() {
 	}
 }
 
-func (l *look) addLostQuorum() {
-	if l.noAPI == nil {
-		return
-	}
+// factsOfAll returns the facts of the hosts that have answered. Those of a bare host are empty.
+func (l *look) factsOfAll() map[string]facts.Facts {
 	known := map[string]facts.Facts{}
 	maps.Copy(known, l.facts)
 	for _, h := range l.status.Hosts {
@@ -97,7 +95,12 @@ func (l *look) addLostQuorum() {
 			known[h.Name] = facts.Facts{}
 		}
 	}
-	if l.status.Etcd == nil {
+	return known
+}
+
+// addLostQuorum changes known, which has the facts of the hosts that have answered.
+func (l *look) addLostQuorum(known map[string]facts.Facts) {
+	if l.noAPI == nil || l.status.Etcd == nil {
 		return
 	}
 	if survivor, f := LostQuorum(l.status.Etcd.Members, known); f != nil {

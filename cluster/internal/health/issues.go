@@ -14,11 +14,11 @@ import (
 // Issue is a finding that no other one explains, with all hosts that have it.
 type Issue struct {
 	diagnose.Finding
-	Hosts []string
+	Hosts []string `json:"hosts"`
 	// Symptoms have no symptoms of their own.
-	Symptoms []Issue
+	Symptoms []Issue `json:"symptoms,omitempty"`
 	// Otherwise is the remedy of the first symptom, if the finding is only likely to be its cause.
-	Otherwise string
+	Otherwise string `json:"otherwise,omitempty"`
 }
 
 // Issues returns each cause once, the errors first. A symptom stands alone if the status lacks the host of its cause.

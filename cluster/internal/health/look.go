@@ -120,13 +120,9 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.addProbes()
 	l.explain(ctx, aims)
 	l.explainVersions()
-	l.addChecks()
-	l.addLostQuorum()
+	l.addLostQuorum(l.factsOfAll())
 	l.addUnlisted()
-	judge(l.status.Hosts, l.noAPI != nil)
-	if l.addDifferences(ctx) {
-		judge(l.status.Hosts, l.noAPI != nil)
-	}
+	l.conclude(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
 		return Status{}, context.Cause(ctx)
 	}

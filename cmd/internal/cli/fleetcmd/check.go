@@ -56,7 +56,9 @@ func (o *fleetCheckOptions) run(ctx context.Context, s console.Streams, paths []
 		if n := preflight.Errors(findings); n > 0 {
 			err = errors.Join(err, reported(&exit.PreflightError{Errors: n}))
 		}
-		return new(statuscmd.NewCheckJSON(len(have.Facts), findings)), err
+		result := statuscmd.NewCheckJSON(len(have.Facts), findings)
+		result.Issues = have.Issues
+		return &result, err
 	})
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func NewCheckCommand() *cobra.Command {
 		Short:   "Check that the hosts meet the requirements",
 		Example: "muster check\nmuster check w-3 --ignore swap",
 		Long: "Run all preflight checks on every host in the inventory, or on the named hosts, and print one report. muster also tests that the hosts " +
-			"can reach each other. Without --fix, the only change to the hosts is the upload of the muster-node program.\n\n" +
+			"can reach each other. Hosts that are installed also probe their services. Without --fix, the only change to the hosts is the upload of the muster-node program.\n\n" +
 			"With --fix, muster moves aside files that other clusters left on the hosts, and deletes " +
 			"leftover pod network devices. `muster reset` restores the files.",
 		RunE: console.RunE(o.run),
@@ -89,7 +89,9 @@ func (o *checkOptions) check(ctx context.Context, c *session.Session, hosts []st
 		err = printWays(c.Out, asked, have.Tried, have.Blocked)
 	}
 	answered := slices.DeleteFunc(asked, func(name string) bool { return !slices.Contains(hosts, name) })
-	err = errors.Join(err, printCheck(c.Out, o.Output, len(answered), len(hosts), findings), have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...))
+	result := NewCheckJSON(len(answered), findings)
+	result.Issues = have.Issues
+	err = errors.Join(err, printCheck(c.Out, o.Output, result, len(hosts)), have.Unreachable(slices.Sorted(maps.Keys(have.LeftOut))...))
 	if n := preflight.Errors(findings); n > 0 {
 		return errors.Join(err, &exit.PreflightError{Errors: n, Fixed: o.fix})
 	}
@@ -101,6 +103,7 @@ type CheckJSON struct {
 	Schema   string              `json:"schema"`
 	Hosts    int                 `json:"hosts"` // that answered
 	Findings []preflight.Finding `json:"findings"`
+	Issues   []cluster.Issue     `json:"issues,omitempty"`
 }
 
 // NewCheckJSON returns the document for the findings on a number of hosts.
@@ -108,14 +111,15 @@ func NewCheckJSON(hosts int, findings []preflight.Finding) CheckJSON {
 	if findings == nil {
 		findings = []preflight.Finding{} // an empty list, not null
 	}
-	return CheckJSON{"muster/check/v1", hosts, findings}
+	return CheckJSON{Schema: "muster/check/v1", Hosts: hosts, Findings: findings}
 }
 
 // printCheck prints findings on as many hosts as answered, of those that were asked.
-func printCheck(out io.Writer, output console.Format, hosts, asked int, findings []preflight.Finding) error {
+func printCheck(out io.Writer, output console.Format, result CheckJSON, asked int) error {
 	if output.Structured() {
-		return console.Encode(out, output, NewCheckJSON(hosts, findings))
+		return console.Encode(out, output, result)
 	}
+	hosts, findings := result.Hosts, result.Findings
 	if hosts == 0 {
 		return nil // there is nothing to say of them
 	}
@@ -127,8 +131,8 @@ func printCheck(out io.Writer, output console.Format, hosts, asked int, findings
 		which = fmt.Sprintf("%d of %s", hosts, which)
 	}
 	errors := preflight.Errors(findings)
-	_, err := fmt.Fprintf(out, "%s, %d checks each: %s, %s\n",
-		which, len(preflight.Names()), prose.Plural(errors, "error"), prose.Plural(len(findings)-errors, "warning"))
+	_, err := fmt.Fprintf(out, "%s, %d checks each: %s, %s\n%s",
+		which, len(preflight.Names()), prose.Plural(errors, "error"), prose.Plural(len(findings)-errors, "warning"), render.OtherIssues(result.Issues, "host-check"))
 	return err
 }
 

@@ -15,7 +15,7 @@ import (
 func TestReport(t *testing.T) {
 	for _, output := range []console.Format{"text", "json"} {
 		var out bytes.Buffer
-		if err := printCheck(&out, output, 2, 3, clitest.Findings()); err != nil {
+		if err := printCheck(&out, output, NewCheckJSON(2, clitest.Findings()), 3); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, "check."+string(output)+".golden", out.Bytes())
@@ -29,7 +29,7 @@ func TestReport(t *testing.T) {
 	}
 	clitest.Fits(t, list.String())
 	var out bytes.Buffer
-	if err := printCheck(&out, "json", 2, 2, nil); err != nil || !strings.Contains(out.String(), `"findings": []`) {
+	if err := printCheck(&out, "json", NewCheckJSON(2, nil), 2); err != nil || !strings.Contains(out.String(), `"findings": []`) {
 		t.Errorf("no findings are an empty list, not %s (%v)", out.String(), err)
 	}
 }

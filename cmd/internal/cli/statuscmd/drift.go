@@ -45,7 +45,7 @@ func NewDriftCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drift", Short: "Report drift from the inventory; suited to scheduled runs",
 		Example: "muster drift --metrics muster.prom",
-		Long:    "Compare all hosts with the inventory, as `muster plan` does, without changing them.\n\n" + DriftCodes,
+		Long:    "Compare all hosts with the inventory, as `muster plan` does, without changing them. The hosts also probe their services, so that the report shows what the drift breaks.\n\n" + DriftCodes,
 		Args:    cobra.NoArgs,
 		RunE:    o.RunE(session.Visits, o.run),
 	}
@@ -102,7 +102,7 @@ func printDrift(out io.Writer, d DriftJSON) error {
 	if d.Err() == nil {
 		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, prose.Plural(d.Hosts, "host"))
 	}
-	_, err := io.WriteString(out, text.String())
+	_, err := io.WriteString(out, text.String()+render.OtherIssues(d.Issues, "drift"))
 	return err
 }
 

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -16,7 +15,6 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/internal/prose"
 )
 
@@ -95,11 +93,7 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		t.AppendRow(append(append(table.Row{h.Name, h.Node, h.Version}, podCells(h.Pod)...), services))
 	}
 	t.Render()
-	var below strings.Builder
-	for _, issue := range st.Issues() {
-		below.WriteString("\n" + issueText(issue))
-	}
-	_, err := io.WriteString(out, below.String())
+	_, err := io.WriteString(out, render.Issues(st.Issues()))
 	return err
 }
 
@@ -113,29 +107,4 @@ func podCells(p *cluster.Pod) table.Row {
 	}
 	yes := map[bool]string{true: "yes", false: "NO"}
 	return table.Row{"start", fmt.Sprintf("%d of %d", p.Nodes, p.Of), yes[p.API], yes[p.DNS]}
-}
-
-// issueText returns a cause with its remedy, and then its symptoms.
-func issueText(issue cluster.Issue) string {
-	about := strings.Join(issue.Hosts, ", ")
-	if issue.Severity == diagnose.Warning {
-		about = "warning: " + about
-	}
-	text := render.FindingText(about, issue.Finding) + render.Runbook(issue.Fault)
-	if len(issue.Symptoms) == 0 {
-		return text
-	}
-	text += "  symptoms:\n"
-	for i, line := range issue.SymptomLines() {
-		text += prose.Wrap("    ", line)
-		if i == 0 && issue.Otherwise != "" {
-			for _, evidence := range issue.Symptoms[0].Evidence {
-				text += prose.Wrap("        ", evidence)
-			}
-		}
-	}
-	if issue.Otherwise != "" {
-		text += prose.Wrap("  ", "if they remain: "+issue.Otherwise)
-	}
-	return text
 }
