@@ -61,7 +61,7 @@ func (k kubeadmCluster) adopted(t *testing.T, u *user) {
 		{"all findings at once", k.findings},
 		{"under traffic", k.underTraffic},
 		{"undo names the way back", func(t *testing.T, u *user) {
-			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "adopt.md") {
+			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "`muster help adopt-guide` has the way back") {
 				t.Error(r)
 			}
 		}},

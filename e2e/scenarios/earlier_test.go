@@ -70,10 +70,10 @@ func continueRelease(t *testing.T, commit string) {
 	old.muster(t, "sample")
 	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
 	old.muster(t, "backup", "create", "--to", s.dir)
-	before := s.containers(t)
+	before := s.sampleContainers(t)
 	s.undoesChangeOf(t, old)
 	t.Log(s.muster(t, "apply"))
-	if diff := difference(before, s.containers(t)); diff != "" {
+	if diff := difference(before, s.sampleContainers(t)); diff != "" {
 		t.Errorf("containers were restarted:\n%s", diff)
 	}
 	s.unchanged(t)
@@ -85,6 +85,23 @@ func continueRelease(t *testing.T, commit string) {
 	s.kubectl(t, "get", "secret", "password")
 	s.runsAgain(t, time.Minute)
 	s.leave(t)
+}
+
+// sampleContainers is containers for the namespace default. A new release replaces the pods of CoreDNS (docs/upgrade-notes.md),
+// and the test pods of its gate may still be ending.
+func (s servers) sampleContainers(t *testing.T) string {
+	t.Helper()
+	ids := s.on(t, "w-1", `/opt/muster/bin/ctr -n k8s.io containers list --quiet 'labels."io.kubernetes.pod.namespace"==default'`)
+	var running strings.Builder
+	for line := range strings.Lines(s.containers(t)) {
+		if id, _, found := strings.Cut(line, " "); found && strings.Contains(ids, id) {
+			running.WriteString(line)
+		}
+	}
+	if n := strings.Count(running.String(), "\n"); n != 4 {
+		t.Errorf("%d containers run, want two pods with a sandbox and a container each:\n%s", n, running.String())
+	}
+	return running.String()
 }
 
 func (u *user) undoesChangeOf(t *testing.T, other *user) {

@@ -28,7 +28,7 @@ func TestChanges(t *testing.T) {
 	t.Run("a run that has broken the API server is undone", u.brokenAndUndone)
 	t.Run("the repair of objects is undone", u.objectsUndone)
 	t.Run("history", func(t *testing.T) {
-		listed := u.exits(t, 0, "failed      muster apply\n", "history").stdout
+		listed := u.exits(t, 0, "failed      muster apply --keep-failed\n", "history").stdout
 		if n := strings.Count(listed, "succeeded   muster undo --yes"); n != 3 {
 			t.Errorf("%d undos", n)
 		}
