@@ -185,12 +185,15 @@ func (s servers) answers(t *testing.T) {
 	}
 }
 
-// containers returns the IDs of the running containers.
+// containers returns the IDs of the running containers, without those of muster's test pods, which end after the command.
 func (s servers) containers(t *testing.T) string {
 	t.Helper()
+	const running = `ctr="/opt/muster/bin/ctr -n k8s.io"
+tests=$($ctr containers list --quiet 'labels."io.kubernetes.pod.name"~=^muster-test-') &&
+$ctr tasks list | awk '$3 == "RUNNING" {print $1, $2}' | grep -vF "${tests:-none}" | sort`
 	var all strings.Builder
 	for _, m := range s.machines {
-		all.WriteString(s.on(t, m.Name, "/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == \"RUNNING\" {print $1, $2}' | sort") + "\n")
+		all.WriteString(s.on(t, m.Name, running) + "\n")
 	}
 	return all.String()
 }
