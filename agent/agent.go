@@ -84,6 +84,9 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return a.history(ctx, r, w)
 	case protocol.OpTrial, protocol.OpTakeBack:
 		return a.handleTrial(ctx, r, w)
+	case protocol.OpDecide:
+		decision, err := a.decide(ctx)
+		return answer(w, decision, err)
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)

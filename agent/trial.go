@@ -70,14 +70,39 @@ func (a *Agent) beginTrial(ctx context.Context, t protocol.Trial) error {
 }
 
 // beforeTrial returns the probes from before the change that is not confirmed yet, or nil without one.
-func (a *Agent) beforeTrial() diagnose.Probes {
-	var t protocol.Trial
+func (a *Agent) beforeTrial() diagnose.Probes { return a.trial().Before }
+
+// trial returns the change that is not confirmed yet, or the zero value.
+func (a *Agent) trial() (t protocol.Trial) {
 	files, _ := filepath.Glob(a.Host.Path(trialDir + "/muster-trial-*")) // the pattern is valid
 	for _, file := range files {
 		text, _ := os.ReadFile(file)
 		_ = json.Unmarshal(text, &t) // WatchTrial reports the errors
 	}
-	return t.Before
+	return t
+}
+
+// decide ends the trial of an interrupted run as WatchTrial would, if this session did not hold the lock.
+func (a *Agent) decide(ctx context.Context) (d protocol.Decision, err error) {
+	t := a.trial()
+	if t.Before == nil {
+		return d, nil
+	}
+	begun := time.Now()
+	err = poll.Until(ctx, func(ctx context.Context) (bool, error) {
+		d.Fault = a.trialFault(ctx, t)
+		return d.Fault == "" || time.Since(begun) >= trialTime/2, context.Cause(ctx)
+	})
+	if err == nil && d.Fault != "" {
+		var u step.Undoable
+		if u, err = a.takeBack(ctx, t); len(u.Targets) == 0 {
+			d.Fault = "" // the host is ill, and a run may repair it
+		}
+	}
+	if err != nil {
+		return d, err
+	}
+	return d, os.RemoveAll(a.Host.Path(trialDir))
 }
 
 func (a *Agent) noteLogin() {

@@ -4,11 +4,18 @@ package cluster
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/cluster/internal/gate"
 	"github.com/muster-project/muster/cluster/internal/health"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
@@ -80,4 +87,32 @@ func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 		config.Keep = "the failed state is kept: `muster status` examines it, and `muster undo` restores the former one"
 	}
 	return config
+}
+
+// decideTrials has hosts keep or undo what an interrupted run has changed, and reports whether one has undone it. Otherwise a
+// host that the change has broken would count as ill before this run, and pass the gate.
+func (c *Cluster) decideTrials(ctx context.Context, s State) (undone bool, err error) {
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(name string) bool { return !s.Facts[name].Unconfirmed })
+	if len(hosts) == 0 || c.Options.DryRun {
+		return false, nil
+	}
+	c.emit(EventProgress, "testing the change that an interrupted run has left on "+prose.ShortList(hosts))
+	decisions := make([]protocol.Decision, len(hosts))
+	var all errgroup.Group
+	for i, name := range hosts {
+		all.Go(func() (err error) {
+			if decisions[i], err = c.Pool.Decide(ctx, name); err != nil {
+				return fmt.Errorf("%s: end the change of an interrupted run: %w; `muster status` shows the state of the host", name, err)
+			}
+			return nil
+		})
+	}
+	err = all.Wait()
+	for i, d := range decisions {
+		if d.Fault != "" {
+			undone = true
+			c.warn(fmt.Sprintf("%s has taken back the change of an interrupted run: %s", hosts[i], d.Fault))
+		}
+	}
+	return undone, err
 }

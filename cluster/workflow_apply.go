@@ -110,6 +110,13 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
+	undone, err := c.decideTrials(ctx, s)
+	if undone && err == nil {
+		s, err = c.surveyForInstall(ctx, g.Hosts...)
+	}
+	if err != nil {
+		return Result{}, err
+	}
 
 	// Check and plan; see Converge.guards.
 	r, err := c.planChange(ctx, s, g, false)

@@ -59,6 +59,8 @@ type Facts struct {
 	Servers  []string
 	Cluster  string // cluster whose muster files are on this host
 	Mark     string // content of ClusterFile
+	// Unconfirmed reports whether a run was interrupted before the host had passed its health gate.
+	Unconfirmed bool `json:",omitempty"`
 	// MarkLost reports whether the host has units of muster, and a mark without the name of a cluster or none.
 	MarkLost bool `json:",omitempty"`
 	// Installed are the units of the cluster's services whose files are here.

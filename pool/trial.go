@@ -38,3 +38,12 @@ func (p *Pool) TryLogin(ctx context.Context, name string) error {
 	_, err = link.Run(ctx, remote.Cmd{Argv: []string{"test", "-e", "/"}})
 	return err
 }
+
+// Decide has a host keep or undo the change that an interrupted run has not confirmed.
+func (p *Pool) Decide(ctx context.Context, name string) (protocol.Decision, error) {
+	c, err := p.Host(ctx, name)
+	if err != nil {
+		return protocol.Decision{}, err
+	}
+	return ask[protocol.Decision](ctx, c, stepTimeout, protocol.Request{Op: protocol.OpDecide})
+}

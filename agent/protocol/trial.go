@@ -12,6 +12,8 @@ const (
 	OpTrial Op = "trial" // Request.Trial -> Ack; a nil Trial confirms the change
 	// Request.Trial -> step.Undoable, whose targets are restored unless it has a reason against that
 	OpTakeBack Op = "take-back"
+	// -> Decision about the change that an interrupted run has not confirmed
+	OpDecide Op = "decide"
 )
 
 // Trial is a change that a host undoes by itself if it loses the operator and does not work.
@@ -24,4 +26,10 @@ type Trial struct {
 	NeedsLogin bool `json:",omitempty"`
 	// OnlyObjects limits OpTakeBack to the objects of the API.
 	OnlyObjects bool `json:",omitempty"`
+}
+
+// Decision is how a trial has ended.
+type Decision struct {
+	// Fault is why the host has taken the change back. It is empty if the change stays.
+	Fault string `json:",omitempty"`
 }

@@ -78,6 +78,7 @@ func TestHealth(t *testing.T) {
 	t.Run("no heartbeats", c.noHeartbeats)
 	t.Run("plan fails as apply would", c.refusedPlan)
 	t.Run("muster is killed", c.undoneWithoutOperator)
+	t.Run("muster is killed and run again", c.repeatedAtOnce)
 	t.Run("CoreDNS is taken back", c.harmfulCorefile)
 	for _, d := range knownDamages() {
 		t.Run(d.name, func(t *testing.T) { c.damage(t, d) })

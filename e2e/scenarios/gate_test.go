@@ -80,16 +80,31 @@ func (c *campaign) newNameServers(t *testing.T) {
 	}
 }
 
-// undoneWithoutOperator kills muster when it has broken a host.
-func (c *campaign) undoneWithoutOperator(t *testing.T) {
-	restore := c.keepInventory(t)
+// killedAtTheGate kills muster when it has broken w-1. The inventory keeps the change until restore is called.
+func (c *campaign) killedAtTheGate(t *testing.T) (restore func()) {
+	restore = c.keepInventory(t)
 	dropIn := c.fileWith(t, "version = 3\n[plugins.\"io.containerd.cri.v1.runtime\"]\ndrain_exec_sync_io_timeout = \"never\"\n")
 	c.edit(t, "- name: w-1\n", fmt.Sprintf("- name: w-1\n    containerd: {dropIns: [%q]}\n", dropIn))
 	r := c.runUntil(t, "does not pass its health probes", func(p *os.Process) { _ = p.Kill() }, "muster", "apply")
-	restore()
 	if r.code != -1 {
+		restore()
 		t.Fatalf("muster has ended by itself: %s", r)
 	}
+	return restore
+}
+
+// repeatedAtOnce applies the harmful change again, before the host has undone it. All its steps are done.
+func (c *campaign) repeatedAtOnce(t *testing.T) {
+	restore := c.killedAtTheGate(t)
+	r := c.exits(t, 5, "w-1: taken back, and works again", "apply")
+	contains(t, r.stderr, "taken back the change of an interrupted run")
+	restore()
+	must(t, c.judge(t.Context(), t))
+	c.muster(t, "apply", "--yes")
+}
+
+func (c *campaign) undoneWithoutOperator(t *testing.T) {
+	c.killedAtTheGate(t)()
 	eventually(t, 30*time.Second, "the automatic undo", func() error {
 		_, err := c.hosts.Run(t.Context(), "w-1", "sleep 3; journalctl -u 'muster-trial-*' | grep restored")
 		return err

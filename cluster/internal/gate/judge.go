@@ -3,10 +3,10 @@
 package gate
 
 import (
-	"sync"
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/muster-project/muster/cluster/internal/health"
