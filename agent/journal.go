@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/muster-project/muster/agent/internal/compact"
 	"github.com/muster-project/muster/host"
 
 	"github.com/muster-project/muster/internal/atomicfile"
@@ -95,7 +96,7 @@ func (j *Journal) reload() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	entries, err := ReadJournal(j.host)
-	if err != nil {
+	if err := errors.Join(err, j.close()); err != nil { // that session may have replaced the file
 		return err
 	}
 	j.known = make(map[touchKey]Before)
@@ -309,6 +310,10 @@ func (j *Journal) forget() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	clear(j.known)
+	return j.close()
+}
+
+func (j *Journal) close() error {
 	if j.file == nil {
 		return nil
 	}
@@ -332,6 +337,7 @@ func (j *Journal) open() error {
 	if err := atomicfile.MkdirAll(j.host.Path(StateDir), 0o700); err != nil {
 		return err
 	}
+	_ = compact.Journal(journalPath(j.host), j.needsEnd) // a long journal works too, and the next step may free a full disk
 	f, err := os.OpenFile(journalPath(j.host), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
