@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/muster-project/muster/host"
@@ -66,6 +67,9 @@ func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
 // maxKept is the size in bytes of the largest file whose content is kept or compared.
 const maxKept = 1 << 20
 
+// inventoryCopies are kept at any size: the inventory has limits of its own.
+var inventoryCopies = []string{templates.InventoryPath, templates.InventoryFilesPath}
+
 // fileChanges returns the change of a path by forth, and the directories that are created for it.
 func fileChanges(ctx context.Context, h *host.Host, name string, forth Step) ([]change, error) {
 	if forth != nil {
@@ -93,7 +97,7 @@ func present(h *host.Host, name, owner string) (Step, error) {
 	case info.Mode()&fs.ModeSymlink != 0:
 		target, err := os.Readlink(h.Path(name))
 		return Link{Path: name, Target: target}, err
-	case !info.Mode().IsRegular() || info.Size() > maxKept && name != templates.InventoryFilesPath || info.Mode() != info.Mode().Perm():
+	case !info.Mode().IsRegular() || info.Size() > maxKept && !slices.Contains(inventoryCopies, name) || info.Mode() != info.Mode().Perm():
 		return nil, errNoInverse
 	}
 	data, err := os.ReadFile(h.Path(name))

@@ -97,6 +97,9 @@ func (p ManifestsPruned) Do(ctx context.Context, h *host.Host) error {
 	return changeTracked(ctx, h, p.As, func(t *tracked) {
 		t.Created, t.Pending = withoutEntries(t.Created, former.Created...), withoutEntries(t.Pending, former.Created...)
 		t.Releases = withoutEntries(t.Releases, former.Releases...)
+		for _, object := range former.Created {
+			t.trimJob(object, 0)
+		}
 	})
 }
 

@@ -24,7 +24,30 @@ type tracked struct {
 	Created  []string // paths of the objects that did not exist before, oldest first
 	Pending  []string // paths of workloads that have not been ready since their change
 	Releases []string // namespace/name
-	Jobs     []string // checksums of the Jobs that delete themselves
+	// Jobs has two entries for a version of a Job that deletes itself: its checksum, and path=checksum. Earlier
+	// releases write only the first one, and keep entries that they do not know.
+	Jobs []string
+}
+
+// addJob records a version of a Job. Only the previous version stays too, as the new one may still be refused.
+func (t *tracked) addJob(object, sum string) {
+	entry := object + "=" + sum
+	t.Jobs = append(withoutEntries(t.Jobs, sum, entry), sum, entry)
+	t.trimJob(object, 2)
+}
+
+// trimJob deletes the entries of a Job, except for those of its last versions.
+func (t *tracked) trimJob(object string, keep int) {
+	for _, entry := range slices.Backward(t.Jobs) {
+		sum, isVersion := strings.CutPrefix(entry, object+"=")
+		if !isVersion {
+			continue
+		}
+		keep--
+		if keep < 0 {
+			t.Jobs = withoutEntries(t.Jobs, sum, entry)
+		}
+	}
 }
 
 func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
@@ -65,7 +88,7 @@ func track(ctx context.Context, h *host.Host, o Object) error {
 			t.Pending = withEntry(t.Pending, o.url(""))
 		}
 		if o.expires() {
-			t.Jobs = withEntry(t.Jobs, checksum("%s", o.YAML))
+			t.addJob(o.url(""), checksum("%s", o.YAML))
 		}
 	})
 }
