@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/phases/runtime/internal/dropins"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -28,7 +29,7 @@ func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs)
 		return check, nil, err
 	}
 	own := c.Settings.SetupOf(h).Containerd
-	dropIn, err := own.TOML()
+	dropIn, err := dropins.Merge(own)
 	check = step.ContainerdAccepted{Program: programs.Argv("containerd")[0], Config: config.Data}
 	if len(own.DropIns)+len(own.Runtimes) > 0 {
 		check.DropIn = secret.Text(dropIn)
