@@ -193,7 +193,10 @@ func (u APIServerUnit) admission() []string {
 	if !u.ExternalIPs {
 		plugins = append(plugins, "DenyServiceExternalIPs")
 	}
-	return plugins
+	// The server does not start if a plugin is both enabled and disabled (k8s.io/apiserver/pkg/server/options,
+	// AdmissionOptions.Validate). That still protects NodeRestriction, without which any kubelet could change all nodes.
+	disabled := strings.Split(u.Extra.Arguments["disable-admission-plugins"], ",")
+	return slices.DeleteFunc(plugins, func(name string) bool { return name != "NodeRestriction" && slices.Contains(disabled, name) })
 }
 
 // Admission is the API server's AdmissionConfiguration.
@@ -300,7 +303,19 @@ func (u ControllerManagerUnit) Args() []string {
 	if u.Validity != 0 {
 		args = append(args, "--cluster-signing-duration="+u.Validity.String())
 	}
-	return slices.Concat(args, u.maskArgs(), u.Emulate.Args(), u.Extra.Args())
+	return slices.Concat(args, u.maskArgs(), u.controllerArgs(), u.Emulate.Args(), u.Extra.Args())
+}
+
+// controllerArgs keeps the default controllers if the inventory's list only switches controllers off, or optional ones on.
+// Without a star the program would run none of them (k8s.io/controller-manager/app, IsControllerEnabled).
+func (u ControllerManagerUnit) controllerArgs() []string {
+	optional := []string{"bootstrap-signer-controller", "bootstrapsigner", "token-cleaner-controller", "tokencleaner", "selinux-warning-controller"}
+	for name := range strings.SplitSeq(u.Extra.Arguments["controllers"], ",") {
+		if !strings.HasPrefix(name, "-") && !slices.Contains(optional, name) {
+			return nil
+		}
+	}
+	return []string{"--controllers=*"}
 }
 
 // maskArgs returns the flags for the size of a node's subnets. The flags for one family

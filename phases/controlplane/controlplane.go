@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
+	"github.com/muster-project/muster/phases/controlplane/internal/schedulerconfig"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/pki"
@@ -284,7 +285,7 @@ func scheduler(c phases.Cluster) (step.List, error) {
 		return nil, err
 	}
 	files, err := phases.Files(
-		phases.PathAndTemplate{Path: templates.SchedulerConfigPath, Template: templates.SchedulerConfig{Alone: alone(c), Nodes: c.Planned(), Fields: c.Settings.Scheduler}},
+		phases.PathAndTemplate{Path: templates.SchedulerConfigPath, Template: templates.SchedulerConfig{Alone: alone(c), Nodes: c.Planned(), Fields: schedulerconfig.Fields(c.Settings)}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.SchedulerService), Template: templates.SchedulerUnit{
 			Emulate: c.Emulate, Extra: c.Extra(inventory.Scheduler), ExposeMetrics: c.Settings.ExposeMetrics,
 		}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/controlplane/internal/schedulerconfig"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -41,7 +42,7 @@ func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.L
 	}
 	// It creates the profiles, but connects to no API server before it has written its configuration and ends.
 	const file, kubeconfig = "scheduler.yaml", "kubeconfig"
-	config, err := templates.SchedulerConfig{Alone: true, Fields: c.Settings.Scheduler, Kubeconfig: step.CheckDir + "/" + kubeconfig}.Render()
+	config, err := templates.SchedulerConfig{Alone: true, Fields: schedulerconfig.Fields(c.Settings), Kubeconfig: step.CheckDir + "/" + kubeconfig}.Render()
 	if err != nil {
 		return nil, err
 	}
