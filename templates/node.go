@@ -130,6 +130,9 @@ func ControlPlaneTaint() Taint {
 	return Taint{Key: "node-role.kubernetes.io/control-plane", Effect: "NoSchedule"}
 }
 
+// defaultReport is the kubelet's default of nodeStatusReportFrequency.
+const defaultReport = 5 * time.Minute
+
 // KubeletConfig is the kubelet's KubeletConfiguration.
 type KubeletConfig struct {
 	// ClusterDNS are the addresses of the Service kube-dns.
@@ -182,6 +185,11 @@ func (c KubeletConfig) Render() ([]byte, error) {
 	// The kubelet drops all default thresholds if any is set. An empty map still switches eviction off.
 	if thresholds, _ := c.Fields["evictionHard"].(map[string]any); len(thresholds) > 0 {
 		text = append(text, "mergeDefaultEvictionSettings: true\n"...)
+	}
+	// The kubelet would report an unchanged status as often as it checks it (pkg/kubelet/apis/config/v1beta1/defaults.go).
+	every, _ := c.Fields["nodeStatusUpdateFrequency"].(string)
+	if check, _ := time.ParseDuration(every); check > 0 && check < defaultReport && inventory.SizeOf(c.Nodes).Report == 0 {
+		text = fmt.Appendf(text, "nodeStatusReportFrequency: %s\n", defaultReport)
 	}
 	return withFields(text, c.Fields)
 }

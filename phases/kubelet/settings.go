@@ -3,6 +3,8 @@
 package kubelet
 
 import (
+	"maps"
+
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
@@ -24,15 +26,34 @@ func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig,
 }
 
 // extra returns the arguments of the inventory file. The feature gates are in the configuration.
-func extra(c phases.Cluster) templates.Extra {
-	return templates.Extra{Arguments: c.Settings.ArgumentsOf(inventory.Kubelet)}
+// An argument overrides its field (cmd/kubelet/app/server.go, kubeletConfigFlagPrecedence), so a host that sets the field does not get it.
+func extra(c phases.Cluster, h inventory.Host) templates.Extra {
+	arguments := c.Settings.ArgumentsOf(inventory.Kubelet)
+	maps.DeleteFunc(arguments, func(name, _ string) bool { return h.Kubelet[fieldOf[name]] != nil })
+	return templates.Extra{Arguments: arguments}
+}
+
+// fieldOf has the fields of arguments that the inventory accepts because their names differ
+// (cmd/kubelet/app/options/options.go, AddKubeletConfigFlags). It lacks staticPodPath, which an adoption sets for hosts.
+var fieldOf = map[string]string{
+	"contention-profiling":       "enableContentionProfiling",
+	"event-qps":                  "eventRecordQPS",
+	"image-gc-high-threshold":    "imageGCHighThresholdPercent",
+	"image-gc-low-threshold":     "imageGCLowThresholdPercent",
+	"kube-api-content-type":      "contentType",
+	"manifest-url":               "staticPodURL",
+	"manifest-url-header":        "staticPodURLHeader",
+	"minimum-image-ttl-duration": "imageMinimumGCAge",
+	"pod-max-pids":               "podPidsLimit",
+	"registry-qps":               "registryPullQPS",
+	"reserved-cpus":              "reservedSystemCPUs",
 }
 
 // stage returns the steps that upload the programs and have the new kubelet check the settings of the inventory file, if
 // there are some or if the version changes.
 func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.List, error) {
 	config, err := configuration(c, h)
-	if err != nil || len(config.Fields)+len(extra(c).Arguments) == 0 && !c.Changes(c.Facts[h.Name].Kubelet) {
+	if err != nil || len(config.Fields)+len(extra(c, h).Arguments) == 0 && !c.Changes(c.Facts[h.Name].Kubelet) {
 		return programs.Stage, err
 	}
 	text, err := config.Render()
@@ -42,7 +63,7 @@ func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.L
 	// Of an unknown feature gate in the file, it panics. After the checks it finds that the last argument lacks
 	// another one (cmd/kubelet/app/server.go, run), before it changes anything.
 	const file = "kubelet.yaml"
-	args := append(templates.Extra{FeatureGates: gates(config.Fields)}.Args(), extra(c).Args()...)
+	args := append(templates.Extra{FeatureGates: gates(config.Fields)}.Args(), extra(c, h).Args()...)
 	args = append(args, "--config="+step.CheckDir+"/"+file, "--exit-on-lock-contention")
 	return append(programs.Stage, step.Accepted{
 		Name: inventory.Kubelet, Settings: args, Argv: programs.Argv(inventory.Kubelet, args...), Files: map[string]string{file: string(text)}, Ends: "no lock file specified",
