@@ -60,8 +60,10 @@ type ProxierConfig struct {
 	Mode string
 	// ExposeMetrics is set if the port of ProxyMetrics is open on all addresses of the host.
 	ExposeMetrics bool
-	// Sysctl are the parameters of the inventory. The proxy would replace the timeouts of conntrack among them with its defaults.
+	// Sysctl are the parameters of the inventory. The proxy would replace the size and the timeouts of conntrack among them with its defaults.
 	Sysctl map[string]string
+	// FeatureGates are those of kube-proxy.
+	FeatureGates map[string]bool
 }
 
 // ProxyMetrics is the address at which a service proxy of either kind serves its metrics.
@@ -84,13 +86,16 @@ func (c ProxierConfig) Render() ([]byte, error) {
 	return render("proxier.yaml.tmpl", struct {
 		Mode, Kubeconfig, NodeName, ClusterCIDR, BindAddress, Healthz, Metrics, Scheduler, Bridge string
 		Established, CloseWait                                                                    string
-		StrictARP                                                                                 bool
+		StrictARP, KeepMax                                                                        bool
+		FeatureGates                                                                              map[string]bool
 	}{
 		Mode: cmp.Or(c.Mode, "ipvs"), Kubeconfig: ProxierConf, NodeName: c.Node, ClusterCIDR: joinStringers(c.PodCIDRs),
 		BindAddress: bind, Healthz: net.JoinHostPort(bind, "10256"), Metrics: metricsHost(c.ExposeMetrics) + ":10249", Scheduler: "rr", Bridge: bridge,
 		Established: c.Sysctl["net.netfilter.nf_conntrack_tcp_timeout_established"], CloseWait: c.Sysctl["net.netfilter.nf_conntrack_tcp_timeout_close_wait"],
 		// In this mode each node has all addresses of Services, and would answer ARP for those of a load balancer.
-		StrictARP: c.Mode == "ipvs",
+		StrictARP:    c.Mode == "ipvs",
+		KeepMax:      cmp.Or(c.Sysctl["net.netfilter.nf_conntrack_max"], c.Sysctl["net.nf_conntrack_max"]) != "",
+		FeatureGates: c.FeatureGates,
 	})
 }
 

@@ -177,9 +177,11 @@ func headroom(n inventory.Network) int {
 // reconciler returns the steps for muster's reconciler. It starts before flannel, so
 // that the first pod's traffic is masqueraded.
 func reconciler(c phases.Cluster, h inventory.Host) (step.List, error) {
+	sysctl := c.Sysctl()
+	sysctl.Own = c.Settings.SysctlOf(h) // or the reconciler would restore muster's values
 	config := templates.Reconciler{
 		Node: h.Name, Server: phases.AnyServer(), Networks: c.Network.Pods,
-		AlwaysEncapsulate: c.Network.Encapsulation == inventory.Always, Settings: c.Sysctl().Settings(),
+		AlwaysEncapsulate: c.Network.Encapsulation == inventory.Always, Settings: sysctl.Settings(),
 		OnlySettings: c.Network.CNI == inventory.CustomCNI, Headroom: headroom(c.Network),
 	}
 	if c.Network.CNI == inventory.UnderlayCNI {

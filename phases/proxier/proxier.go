@@ -126,7 +126,7 @@ func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (st
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.KubeProxyConfigPath, Template: templates.ProxierConfig{
 			Node: h.Name, PodCIDRs: c.Network.Pods, ByBridge: c.Network.CNI == inventory.UnderlayCNI, ExposeMetrics: c.Settings.ExposeMetrics, Mode: mode,
-			Sysctl: c.Settings.SysctlOf(h),
+			Sysctl: c.Settings.SysctlOf(h), FeatureGates: c.Settings.FeatureGates,
 		}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.KubeProxyService), Template: templates.KubeProxyUnit{Mode: mode}},
 	)
