@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ const retryTime = 15 * time.Second
 
 // TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
 // ReplicaSet and a Deployment without replicas have to be stored and seen by their controllers, and the scheduler has to bind a
-// pod, or find that it fits no node. No container runs, and the objects are deleted.
+// pod, or find that no node has room for it. No container runs, and the objects are deleted.
 func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
@@ -140,12 +141,16 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 		return "a new " + a.kind + " gets no status"
 	}
 	for _, c := range object.Status.Conditions {
-		if c.Reason == "SchedulerError" {
+		if c.Reason == "SchedulerError" || c.Reason == "Unschedulable" && !noRoom.MatchString(c.Message) {
 			return c.Message
 		}
 	}
 	return ""
 }
+
+// noRoom matches the reasons for which a working scheduler may place the test pod nowhere: the nodes are full, or a webhook has
+// added requests or a selector to it (k8s.io/kubernetes/pkg/scheduler/framework/plugins, noderesources and nodeaffinity).
+var noRoom = regexp.MustCompile(`Too many pods|Insufficient |Pod's node affinity`)
 
 // deniesAdmins asks for the rights of operators. All other probes use credentials that need no role.
 func (w work) deniesAdmins(ctx context.Context) bool {

@@ -20,6 +20,7 @@ import (
 // workAPI refuses to create objects whose path has one text, and gives no status to those with another.
 type workAPI struct {
 	refuses, idle string
+	unschedulable string // the scheduler's reason
 	refusal       host.StatusError
 	objects       map[string]bool
 }
@@ -38,6 +39,8 @@ func (a workAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 		return nil, err
 	case c.Method == http.MethodDelete:
 		delete(a.objects, c.Path)
+	case a.objects[c.Path] && has("pods") && a.unschedulable != "":
+		return fmt.Appendf(nil, `{"status": {"conditions": [{"reason": "Unschedulable", "message": %q}]}}`, a.unschedulable), nil
 	case a.objects[c.Path] && !has(a.idle):
 		return []byte(`{"status": {"observedGeneration": 1}}`), nil
 	}
@@ -55,6 +58,8 @@ func TestTryWork(t *testing.T) {
 		"dead webhook":     {workAPI{refuses: "pods", refusal: host.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
 		"no writes":        {workAPI{refuses: "kube-system", refusal: host.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
 		"no admins":        {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
+		"full nodes":       {workAPI{unschedulable: "0/3 nodes are available: 3 Too many pods."}, nil},
+		"no node allowed":  {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle"}},
 		"no controllers":   {workAPI{idle: "replicasets"}, []string{"program-idle"}},
 		"no scheduler":     {workAPI{idle: "pods"}, []string{"program-idle"}},
 	} {

@@ -75,6 +75,7 @@ func TestHealth(t *testing.T) {
 	t.Run("new name servers", c.newNameServers)
 	t.Run("CoreDNS keeps its memory", c.moreMemory)
 	t.Run("a setting that acts late", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "kubelet: {maxPods: 1}"}) })
+	t.Run("a scheduler that rejects all nodes", func(t *testing.T) { c.harm(t, harmfulChange{yaml: "scheduler: {" + noNodeAllowed + "}"}) })
 	t.Run("no heartbeats", c.noHeartbeats)
 	t.Run("plan fails as apply would", c.refusedPlan)
 	t.Run("muster is killed", c.undoneWithoutOperator)

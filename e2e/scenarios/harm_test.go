@@ -19,6 +19,10 @@ type harmfulChange struct {
 	dropIn string // of containerd
 }
 
+// noNodeAllowed has the scheduler reject all nodes for all pods.
+const noNodeAllowed = "profiles: [{pluginConfig: [{name: NodeAffinity, args: {addedAffinity: {requiredDuringSchedulingIgnoredDuringExecution: " +
+	"{nodeSelectorTerms: [{matchExpressions: [{key: missing, operator: Exists}]}]}}}}]}]"
+
 func harmfulChanges() []harmfulChange {
 	var all []harmfulChange
 	add := func(format string, values ...string) {
@@ -36,7 +40,7 @@ func harmfulChanges() []harmfulChange {
 		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'",
 		"cpuManagerPolicy: static", "memoryManagerPolicy: Static", "resolvConf: /missing")
 	add("modules: [%s]", "missing")
-	add("scheduler: {%s}", "profiles: [{schedulerName: other}]", "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
+	add("scheduler: {%s}", noNodeAllowed, "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
 	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10", "net.ipv4.ip_default_ttl: 1")
 	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`, `path: /etc/hosts.deny, content: "ALL: ALL\n"`,
 		`path: /etc/cni/net.d/00-a.conflist, content: '{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}'`)
