@@ -121,7 +121,7 @@ func (g Rolling) hosts(c *Cluster, s State) ([]inventory.Host, error) {
 			hosts = append(hosts, h)
 		case len(g.Hosts) > 0 || !joined || s.isLeftOut(h.Name):
 		case s.maintained(h.Name):
-			return nil, &RefusedError{h.Name, fmt.Sprintf("is in maintenance: `muster maintenance %s off` ends that; or name the hosts of the rollout, of which all return to service", h.Name)}
+			return nil, &RefusedError{h.Name, fmt.Sprintf("is in maintenance: `muster maintenance %s off` ends that; or name the hosts in the command, and muster uncordons each of them afterwards", h.Name)}
 		default:
 			hosts = append(hosts, h)
 		}

@@ -53,7 +53,7 @@ const SharedMemory = "/dev/shm"
 func CheckLab(d Driver, memoryMiB int) error {
 	var errs []error
 	if runtime.GOARCH != "amd64" {
-		errs = append(errs, fmt.Errorf("the lab needs an x86-64 processor, and this one is %s: use another computer, or your own machines (docs/tutorial.md)", runtime.GOARCH))
+		errs = append(errs, fmt.Errorf("the lab needs an x86-64 processor, and this one is %s: use another computer, or your own machines (`muster help tutorial`)", runtime.GOARCH))
 	}
 	errs = append(errs, CheckPrivileges(), checkTun())
 	if d == UML {

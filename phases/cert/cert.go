@@ -29,7 +29,7 @@ func (Phase) Name() string { return "cert" }
 
 // About is the help text.
 func (Phase) About() string {
-	return "make the CAs and a certificate for each program"
+	return "create the CAs, and a certificate for each program"
 }
 
 // Task is the ID of a host's certificates.

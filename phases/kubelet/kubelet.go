@@ -37,7 +37,7 @@ type Phase struct{}
 func (Phase) Name() string { return "kubelet" }
 
 // About is the help text.
-func (Phase) About() string { return "run the kubelets and have them join" }
+func (Phase) About() string { return "run the kubelets, which register their nodes" }
 
 // Task is the ID of a host's joined kubelet.
 func Task(host string) plan.ID { return plan.Task{Host: host, Phase: "kubelet"}.ID() }

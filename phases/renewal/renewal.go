@@ -35,7 +35,7 @@ type Phase struct{}
 func (Phase) Name() string { return "renewal" }
 
 // About is the help text.
-func (Phase) About() string { return "have each host renew its certificates" }
+func (Phase) About() string { return "set up the renewal of certificates on each host" }
 
 // ForJoin has a new control plane renew the certificates of all other hosts.
 func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {

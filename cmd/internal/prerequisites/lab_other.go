@@ -7,5 +7,5 @@ package main
 import "errors"
 
 func checkLab() (missing []string, _ error) {
-	return nil, errors.New("the lab needs Linux: use a virtual machine with Linux, or your own machines (docs/tutorial.md)")
+	return nil, errors.New("the lab needs Linux: use a virtual machine with Linux, or your own machines (`muster help tutorial`)")
 }

@@ -22,7 +22,7 @@ import (
 // Report says what a run came to.
 func Report(s console.Streams, r plan.Report, sent pool.Transfers) error {
 	if r.Changed == 0 {
-		return s.Resultf("Everything was as the inventory says: %d steps looked at, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
+		return s.Resultf("Everything was as the inventory says: %d steps checked, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
 	}
 	t := console.NewTable(s.Err)
 	t.AppendHeader(table.Row{"PHASE", "FROM", "TO"})
