@@ -25,6 +25,20 @@ cat >stricter.cil <<'END'
 ; secrets (selinux-policy: init.te, files_mounton_non_security).
 (deny init_t security_file_type (file (mounton)))
 (deny init_t file_type (sock_file (mounton)))
+; In a directory of etc_t, such as a TemporaryFileSystem over /etc, some names get
+; types of which Red Hat's systemd may create no file (selinux-policy: domain.te,
+; named_filetrans_domain; container-selinux: container_filetrans_named_content).
+(type kubernetes_file_t)
+(roletype object_r kubernetes_file_t)
+(typeattributeset file_type (kubernetes_file_t))
+(typeattributeset non_security_file_type (kubernetes_file_t))
+(typetransition init_t etc_t dir "kubernetes" kubernetes_file_t)
+(typetransition init_t etc_t file "hosts" net_conf_t)
+(typetransition init_t etc_t file "resolv.conf" net_conf_t)
+(typetransition init_t etc_t file "ld.so.cache" ld_so_cache_t)
+(deny init_t kubernetes_file_t (file (create)))
+(deny init_t net_conf_t (file (create)))
+(deny init_t ld_so_cache_t (file (create)))
 ; Go programs listen with MPTCP, which the lab's kernel does not have.
 (dontaudit container_t kernel_t (system (module_request)))
 END
