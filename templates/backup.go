@@ -48,9 +48,9 @@ func (u BackupUnit) Render() ([]byte, error) {
 	reads := slices.Concat([]string{BackupConfigPath}, u.Reads, clientFiles())
 	reads = slices.DeleteFunc(reads, func(path string) bool { return !strings.HasPrefix(path, "/etc/") })
 	return render("muster-backup.service.tmpl", struct {
-		BinDir, Config     string
-		Directories, Reads []string
-	}{BinDir, BackupConfigPath, u.Directories, reads})
+		BinDir, Config, RunDir string
+		Directories, Reads     []string
+	}{BinDir, BackupConfigPath, BackupRunDir, u.Directories, reads})
 }
 
 // BackupSchedule is muster-backup.timer.

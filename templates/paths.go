@@ -80,6 +80,9 @@ const (
 	NetworkPoliciesService   = "muster-network-policies.service"
 )
 
+// SandboxDir has a directory for each service that sees only a part of /etc, with empty files as mount points.
+const SandboxDir = "/run/muster-sandbox"
+
 // TestPodsDir has a directory for each pod network that a test has created without the runtime.
 const TestPodsDir = "/run/muster/test-pods"
 

@@ -21,6 +21,15 @@ func settings(unit []byte, name string) []string {
 	return all
 }
 
+const emptyEtc = templates.SandboxDir + "/%N:/etc"
+
+// hasEmptyEtc reports whether a unit has a directory of its own as /etc, and cannot write to it by its other path.
+func hasEmptyEtc(unit []byte) bool {
+	return slices.Contains(settings(unit, "RuntimeDirectory"), strings.TrimPrefix(templates.SandboxDir, "/run/")+"/%N") &&
+		slices.Contains(settings(unit, "BindReadOnlyPaths"), emptyEtc) &&
+		slices.Contains(settings(unit, "InaccessiblePaths"), "-"+templates.SandboxDir)
+}
+
 // A service that is root for one right sees its own credentials, and neither
 // those of others nor a socket that gives it the rest. The reconciler needs D-Bus.
 func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
@@ -37,11 +46,14 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 	} {
 		unit, own := test.unit, test.own
 		text := rendered(t, unit)
-		if got := settings(text, "TemporaryFileSystem"); !slices.Contains(got, "/etc:ro") || test.hidden != nil && !slices.Contains(got, "/run/systemd:ro") {
-			t.Errorf("%s: sees what is in /etc or /run/systemd: %q", unit, got)
+		if !hasEmptyEtc(text) {
+			t.Errorf("%s: sees what is in /etc", unit)
+		}
+		if got := settings(text, "TemporaryFileSystem"); test.hidden != nil && !slices.Contains(got, "/run/systemd:ro") {
+			t.Errorf("%s: sees what is in /run/systemd: %q", unit, got)
 		}
 		public := []string{
-			"/etc/kubernetes/pki/ca.crt", "/etc/muster", "/run/systemd/notify", "-/etc/alternatives", "-/etc/hosts", "-/etc/ld.so.cache",
+			emptyEtc, "/etc/kubernetes/pki/ca.crt", "-/etc/muster", "/run/systemd/notify", "-/etc/alternatives", "-/etc/hosts", "-/etc/ld.so.cache",
 			"-/etc/nsswitch.conf", "-/etc/protocols", "-/etc/resolv.conf", "-/etc/services",
 		}
 		for _, path := range strings.Fields(strings.Join(settings(text, "BindReadOnlyPaths"), " ")) {
@@ -62,8 +74,11 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 // renames, which ends an InaccessiblePaths: there it sees only those that are named.
 func TestBackupSeesWhatItReads(t *testing.T) {
 	text := rendered(t, "muster-backup.service")
-	if got := settings(text, "TemporaryFileSystem"); !slices.Equal(got, []string{"/etc:ro", "/run/systemd:ro"}) {
-		t.Errorf("it sees what is in /etc: %q", got)
+	if !hasEmptyEtc(text) || !slices.Contains(settings(text, "TemporaryFileSystem"), "/run/systemd:ro") {
+		t.Error("it sees what is in /etc or /run/systemd")
+	}
+	if got := settings(text, "RuntimeDirectoryPreserve"); len(got) > 0 {
+		t.Errorf("RuntimeDirectoryPreserve=%s: it would back up the empty mount point of a deleted key", got[0])
 	}
 	bound := settings(text, "BindReadOnlyPaths")
 	for _, want := range []string{"-" + templates.BackupConfigPath, "-/etc/kubernetes/pki/ca.key", `"-/etc/s3 key"`, "-/etc/resolv.conf", "-/etc/ssl/certs"} {

@@ -45,7 +45,12 @@ func TestUnitsWorkOnAllSystems(t *testing.T) {
 				t.Errorf("%s: Red Hat's SELinux policy allows no mount over %s", name, path)
 			}
 		}
-		if has("TemporaryFileSystem", "/etc:ro") && has("ProtectSystem", "full") {
+		for _, path := range settings(unit, "TemporaryFileSystem") {
+			if path != "/run/systemd:ro" { // which gets systemd's own type, init_var_run_t
+				t.Errorf("%s: Red Hat's SELinux policy may not let systemd create mount points in %s", name, path)
+			}
+		}
+		if hasEmptyEtc(unit) && has("ProtectSystem", "full") {
 			t.Errorf("%s: ProtectSystem=full replaces the file system over /etc", name)
 		}
 		if strings.Contains(string(unit), "=/bin/kill") {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // JournalPath is the file in which the agent records the state of a host before the
@@ -198,7 +199,7 @@ func (RemoveMuster) String() string { return "remove muster itself" }
 // OwnDirs returns the directories that belong to muster alone. The last one has the
 // host's lock.
 func (RemoveMuster) OwnDirs() []string {
-	return []string{"/opt/muster", "/var/lib/muster", "/run/muster"}
+	return []string{"/opt/muster", "/var/lib/muster", templates.SandboxDir, "/run/muster"}
 }
 
 // Done reports whether the host has none of muster's directories.
