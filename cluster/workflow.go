@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
@@ -102,6 +103,7 @@ func (c *Cluster) survey(ctx context.Context, hosts ...string) (State, error) {
 	if !s.New(c.Names()) && !c.AddsEvents(s) { // a host of the cluster has had its checks
 		return s, nil
 	}
+	trySandboxes(ctx, query.ReadOnly{Pool: c.Pool}, s.Facts, s.withoutCluster(c.orAll(hosts)))
 	return c.tryPorts(ctx, s, hosts...)
 }
 

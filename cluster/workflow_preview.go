@@ -26,6 +26,7 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 	c.start(func(inventory.Host, error) bool { return true })
 	s, err := c.observe(ctx, hosts...)
 	if err == nil {
+		trySandboxes(ctx, query.ReadOnly{Pool: c.Pool}, s.Facts, hosts)
 		s, err = c.tryPorts(ctx, s, hosts...)
 	}
 	if err != nil {

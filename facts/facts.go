@@ -135,6 +135,9 @@ type Facts struct {
 	// DropsPods reports whether the network between this host and another one drops packets with the
 	// addresses of pods. Package cluster sets it.
 	DropsPods bool `json:",omitempty"`
+	// SandboxFailure is how systemd has failed to start a unit with the sandbox of the services. Package
+	// cluster sets it, on hosts without a cluster and for `muster check`.
+	SandboxFailure string `json:",omitempty"`
 	// Encapsulates reports whether the host has EncapsulationFile.
 	Encapsulates bool `json:",omitempty"`
 }

@@ -142,3 +142,24 @@ func TestReserved(t *testing.T) {
 		}
 	}
 }
+
+// The transient unit has the settings of a real one, with another directory and no file of a cluster.
+func TestSandboxPropertiesAreThoseOfTheSigner(t *testing.T) {
+	properties, err := templates.SandboxProperties("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	signer := strings.Split(string(rendered(t, "muster-signer.service")), "\n")
+	own := slices.DeleteFunc(slices.Clone(properties), func(p string) bool { return strings.Contains(p, "=") && slices.Contains(signer, p) })
+	want := []string{
+		"RuntimeDirectory=test", "BindReadOnlyPaths=/run/test:/etc", "BindReadOnlyPaths=/etc/passwd:/etc/kubernetes/pki/ca.crt", "LoadCredential=test:/etc/passwd",
+	}
+	if !slices.Equal(own, want) {
+		t.Errorf("it differs from the signer in %q, want %q", own, want)
+	}
+	for _, shared := range []string{"ProtectSystem=strict", "TemporaryFileSystem=/run/systemd:ro"} {
+		if !slices.Contains(properties, shared) {
+			t.Errorf("it lacks %s", shared)
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]b
 		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.runMusterEtcd, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
 		"sh": p.sh, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
 		"kubernetes": checkSettings, "kubelet": checkSettings, "kube-apiserver": checkSettings, "kube-controller-manager": checkSettings, "kube-scheduler": checkSettings,
-		"journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "true": prints(""),
+		"journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "systemd-run": testSandbox, "true": prints(""),
 	}[path.Base(argv[0])]
 	if !known || path.IsAbs(argv[0]) && p.read(argv[0]) == "" {
 		return nil, fmt.Errorf("run %s: %w", argv[0], fs.ErrNotExist)
@@ -95,6 +95,14 @@ func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]b
 		_ = p.locked(func() error { p.fleet.violate("%v", err); return nil }) // a process that was killed has no effect
 	}
 	return []byte(out), err
+}
+
+// testSandbox is systemd-run for the test of the sandbox. The model has no other transient units.
+func testSandbox(_ context.Context, _ io.Reader, argv []string) (string, error) {
+	if argv[len(argv)-1] != "true" {
+		return "", fmt.Errorf("run %s: %w", argv[0], fs.ErrNotExist)
+	}
+	return "", nil
 }
 
 func prints(text string) steptest.Program {

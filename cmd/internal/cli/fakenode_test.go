@@ -117,6 +117,8 @@ func (n *fakeNode) exec(c sshtest.Call) int {
 		return n.connect(c)
 	case strings.HasPrefix(c.Line, execPrefix):
 		return n.run(c)
+	case strings.HasPrefix(c.Line, "systemd-run ") && strings.Contains(c.Line, "--unit=muster-sandbox-test-"):
+		return 0
 	case strings.HasPrefix(c.Line, "systemctl is-active "):
 		n.mu.Lock()
 		defer n.mu.Unlock()
