@@ -3,6 +3,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/muster-project/muster/internal/fapolicy"
 	"github.com/muster-project/muster/plan/step"
 )
 
@@ -35,6 +37,8 @@ type System struct {
 	SELinux, ContainerTypes, Confined bool `json:",omitempty"`
 	// NoParser reports whether AppArmor is on, and containerd cannot load its profile.
 	NoParser bool `json:",omitempty"`
+	// Untrusted are the directories with programs of a node for which an enforcing fapolicyd has no rule.
+	Untrusted []string `json:",omitempty"`
 	// NoTimeService reports whether none of the usual programs that set the clock is installed.
 	NoTimeService bool `json:",omitempty"`
 }
@@ -50,9 +54,24 @@ func (g gatherer) system(ctx context.Context) {
 	s.Confined = g.exists(step.PolicyModulePath)
 	// containerd's internal/cri/server, hostSupportsApparmor.
 	s.NoParser = strings.HasPrefix(g.read("/sys/module/apparmor/parameters/enabled"), "Y") && !g.exists("/sbin/apparmor_parser")
+	s.Untrusted = g.untrusted()
 	if err := g.managedFirewall(ctx); err != nil {
 		g.facts.Problems = append(g.facts.Problems, "state of the firewall: "+err.Error())
 	}
+}
+
+var permissiveFapolicyd = regexp.MustCompile(`(?m)^\s*permissive\s*=\s*1`)
+
+// untrusted reads the rules of a fapolicyd that runs or starts at boot. The paths are those of its src/library/paths.h.
+func (g gatherer) untrusted() []string {
+	if !g.exists("/run/fapolicyd/fapolicyd.fifo") && !g.exists("/etc/systemd/system/multi-user.target.wants/fapolicyd.service") {
+		return nil
+	}
+	rules := cmp.Or(g.read("/etc/fapolicyd/fapolicyd.rules"), g.read("/etc/fapolicyd/compiled.rules"))
+	if rules == "" || permissiveFapolicyd.MatchString(g.read("/etc/fapolicyd/fapolicyd.conf")) {
+		return nil
+	}
+	return fapolicy.Missing(rules)
 }
 
 // assigned returns the value of a variable in lines of KEY=VALUE.

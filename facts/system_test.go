@@ -99,3 +99,17 @@ func TestSourcesThatADroppingChainAccepts(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestRulesOfFapolicyd(t *testing.T) {
+	w := typical(t)
+	for _, change := range []struct{ path, text, want string }{
+		{"/etc/fapolicyd/compiled.rules", "allow perm=any all : dir=/opt/,/var/\ndeny_audit perm=execute all : all\n", "[]"}, // it does not run
+		{"/run/fapolicyd/fapolicyd.fifo", "", "[/run/containerd/]"},
+		{"/etc/fapolicyd/fapolicyd.conf", "permissive = 1\n", "[]"},
+	} {
+		w.Write(change.path, 0o644, change.text)
+		if got := fmt.Sprint(facts.Gather(t.Context(), w.Host).System.Untrusted); got != change.want {
+			t.Errorf("with %s: got %s, want %s", change.path, got, change.want)
+		}
+	}
+}

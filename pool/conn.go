@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/agent/protocol"
+	"github.com/muster-project/muster/internal/fapolicy"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote"
@@ -183,8 +184,8 @@ func ended(ctx context.Context, process *ssh.Session, err error) error {
 		return err
 	}
 	if exit.Code == notExecutable {
-		return fmt.Errorf("%w; programs cannot be executed in that directory: check whether %s is on a file system that is mounted with noexec, or whether a policy such as fapolicyd's forbids it",
-			exit, templates.BinDir)
+		return fmt.Errorf("%w; programs cannot be executed in that directory: check whether %s is on a file system that is mounted with noexec, or whether a policy forbids it. For fapolicyd, %s",
+			exit, templates.BinDir, fapolicy.Remedy())
 	}
 	return exit
 }
