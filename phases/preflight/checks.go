@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/fapolicy"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
@@ -168,9 +169,14 @@ var checks = []check{
 		"no file with kernel settings that contradict muster's", "remove these lines: if a program applies them, pods lose their network until muster restores its settings"},
 	{"selinux", Warning, unconfined,
 		"with SELinux: a policy that confines containers", "before the host joins, run: dnf install container-selinux. Debian's policy has no such package"},
+	{"sandbox", Error, func(s subject) string { return s.facts.SandboxFailure },
+		"a systemd that may start services in muster's sandbox",
+		"find the cause with `journalctl -u 'muster-sandbox-test-*'`, and with SELinux `ausearch -m avc -ts recent`; then allow it in the host's security policy, or in the container that the host runs in"},
 	{"apparmor", Warning, func(s subject) string {
 		return unless(!s.host.IsNode() || !s.facts.System.NoParser, "pods are not confined: missing apparmor_parser")
 	}, "with AppArmor: apparmor_parser, which loads the profile for containers", "install the package apparmor"},
+	{"fapolicyd", Warning, untrusted,
+		"with fapolicyd: rules that allow the programs of muster and of pods", fapolicy.Remedy()},
 	{"ports", Error, takenPorts,
 		"the ports of the cluster's programs free", "stop the programs that listen there, which ss -ltnp shows"},
 	{"ingress-ports", Warning, hiddenPorts,

@@ -79,6 +79,13 @@ func unconfined(s subject) string {
 	return "pods are not confined: the policy has no types of container-selinux"
 }
 
+// untrusted leaves out the directories of pods on a host that runs none.
+func untrusted(s subject) string {
+	return join("no rule for", slices.DeleteFunc(slices.Clone(s.facts.System.Untrusted), func(dir string) bool {
+		return !s.host.IsNode() && dir != programsDir+"/"
+	}))
+}
+
 // family is a group of distributions with one package manager.
 type family struct {
 	ids      []string          // of os-release(5)
