@@ -25,7 +25,7 @@ var errSilent = errors.New("no answer")
 
 // samples is at least one step of every kind.
 func samples() []sample {
-	return slices.Concat(fileSamples(), systemSamples(), keySamples(), programSamples(), apiSamples(), servingSamples(), networkSamples(), undoSamples(), leavingSamples(), memberSamples(), restoreSamples(), encryptionSamples(), upgradeSamples(), rotationSamples(), rollingSamples(), addonSamples(), dataSamples(), choiceSamples(), registrySamples(), adoptionSamples(), revertSamples(), protectionSamples(), neighbourSamples(), setupSamples(), manifestSamples(), preparationSamples(), []sample{strayPodsSample()})
+	return slices.Concat(fileSamples(), systemSamples(), keySamples(), programSamples(), apiSamples(), servingSamples(), networkSamples(), undoSamples(), leavingSamples(), memberSamples(), restoreSamples(), encryptionSamples(), upgradeSamples(), rotationSamples(), rollingSamples(), addonSamples(), dataSamples(), choiceSamples(), registrySamples(), adoptionSamples(), revertSamples(), protectionSamples(), neighbourSamples(), setupSamples(), manifestSamples(), preparationSamples(), imageArchiveSamples(), []sample{strayPodsSample()})
 }
 
 // wrongAttributes are the corruptions of anything with a mode and an owner.
