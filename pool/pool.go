@@ -55,7 +55,7 @@ type Pool struct {
 	// empty means the first one.
 	Signer string
 	// Files opens content that hosts need and the bundle does not have, such as that of a
-	// backup, by its hex SHA-256; nil if there is none.
+	// backup, by its hex SHA-256; nil if there is none. Content that is an io.Closer is closed.
 	Files func(sum string) (content io.Reader, ok bool)
 	// AtOnce is how many logins are in progress at a time; 0 means DefaultAtOnce. Half as many hosts get muster-node at a time.
 	AtOnce int

@@ -133,7 +133,7 @@ func (b *body) Close() error { b.stop(); return nil }
 // Window is the memory in bytes that a result of Compressed needs to be decompressed.
 const Window = 4 << 20
 
-// Compressed returns content as a blob: it is compressed while it is read.
+// Compressed returns content as a blob: it is compressed while it is read. Content that is an io.Closer is closed in the end.
 func Compressed(content io.Reader) (io.ReadCloser, error) {
 	r, w := io.Pipe()
 	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(Window))
@@ -142,6 +142,9 @@ func Compressed(content io.Reader) (io.ReadCloser, error) {
 	}
 	go func() {
 		_, err := io.Copy(enc, content) // ends when the reader is closed
+		if c, is := content.(io.Closer); is {
+			_ = c.Close() // it was only read
+		}
 		w.CloseWithError(errors.Join(err, enc.Close()))
 	}()
 	return r, nil
