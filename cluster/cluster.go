@@ -41,7 +41,7 @@ type Cluster struct {
 	Options Options
 
 	opened time.Time
-	// sealed keeps plans from decrypting the user's files.
+	// sealed keeps plans from decrypting the user's files, and from reading archives of images.
 	sealed bool
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
 	retired           error

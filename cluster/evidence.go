@@ -51,7 +51,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	quiet := *c
 	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
 	quiet.Options.Events = func(Event) {}
-	quiet.sealed = true // sops may ask for a PIN
+	quiet.sealed = true // sops may ask for a PIN, and archives may be large or on another computer
 	s, err := quiet.observe(ctx)
 	d, err := quiet.compare(ctx, s, err, Converge{})
 	for host, steps := range d.Drifted {

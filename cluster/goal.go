@@ -100,7 +100,7 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
-		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes,
+		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes, ImageSteps: s.images,
 	}, joining)
 }
 

@@ -112,7 +112,7 @@ func (Remove) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 }
 
 func (Replace) assess(ctx context.Context, c *Cluster, s State) (State, error) {
-	return c.withVolumes(ctx, s), nil
+	return c.withImages(ctx, c.withVolumes(ctx, s))
 }
 
 // withVolumes adds the volumes of local-path. An error is a warning, as a broken cluster can be reset.

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/pool"
 )
 
@@ -66,6 +67,8 @@ type State struct {
 	addonVolumes map[string][]string
 	// volumes describes those of local-path, by node; nil if they are not known. See Assess.
 	volumes map[string][]string
+	// images are phases.Cluster.ImageSteps; see Assess.
+	images map[string]step.List
 }
 
 // hostPool is the part of pool.Pool that Observe needs.

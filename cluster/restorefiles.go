@@ -162,6 +162,9 @@ func localUses(inv inventory.Inventory) []string {
 	for _, a := range inv.Attachments() {
 		all = append(all, "sends "+a.Path+" to the hosts")
 	}
+	for _, path := range inv.Settings.Images {
+		all = append(all, "sends the images in "+path+" to the hosts")
+	}
 	if ca := inv.Certificates.CA; ca != nil {
 		all = append(all, "sends "+ca.KeyFile+" to a control plane without the CA")
 	}

@@ -86,6 +86,9 @@ func (c *Cluster) Assess(ctx context.Context, s State, g Goal) (State, error) {
 }
 
 func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err error) {
+	if s, err = g.assessImages(ctx, c, s); err != nil {
+		return s, err
+	}
 	if g.Drain.DeleteLocalData {
 		s = c.withVolumes(ctx, s)
 	}

@@ -19,6 +19,9 @@ func (c *Cluster) Adopt(ctx context.Context, g Adopt, preview func(plan.Report))
 	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g)); err != nil {
 		return r, unchanged(err)
 	}
+	if _, err := c.readArchives(ctx); err != nil {
+		return r, unchanged(err)
+	}
 	c.start(nil)
 	s, err := c.survey(ctx)
 	if err == nil {

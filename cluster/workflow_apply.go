@@ -104,6 +104,9 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g.Converge)); err != nil {
 		return Result{}, err
 	}
+	if err := g.checkArchives(ctx, c); err != nil {
+		return Result{}, unchanged(err)
+	}
 
 	// Observe.
 	s, err := c.surveyForInstall(ctx, g.Hosts...)

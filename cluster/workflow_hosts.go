@@ -95,6 +95,9 @@ func (c *Cluster) Replace(ctx context.Context, g Replace) (Result, error) {
 	if err := ValidateChecks(g.Ignore); err != nil {
 		return Result{}, err
 	}
+	if _, err := c.readArchives(ctx); err != nil {
+		return Result{}, unchanged(err)
+	}
 	c.start(AbsentOthers(g.Host))
 	return c.applyGoal(ctx, g, g.Host)
 }

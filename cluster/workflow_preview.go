@@ -22,6 +22,9 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 	if err := cmp.Or(c.retired, ValidateChecks(ignore), c.Validate(Converge{Hosts: hosts})); err != nil {
 		return State{}, nil, err
 	}
+	if _, err := c.readArchives(ctx); err != nil {
+		return State{}, nil, err
+	}
 	hosts = c.orAll(hosts)
 	c.start(func(inventory.Host, error) bool { return true })
 	s, err := c.observe(ctx, hosts...)

@@ -63,6 +63,8 @@ type Facts struct {
 	Unconfirmed bool `json:",omitempty"`
 	// MarkLost reports whether the host has units of muster, and a mark without the name of a cluster or none.
 	MarkLost bool `json:",omitempty"`
+	// ArchivedImages reports whether the host has pinned images from the archives of an inventory.
+	ArchivedImages bool `json:",omitempty"`
 	// Installed are the units of the cluster's services whose files are here.
 	Installed []string `json:",omitempty"`
 	Foreign   []string // installed units of other Kubernetes distributions

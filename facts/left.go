@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/mountinfo"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
@@ -61,6 +62,7 @@ func (g gatherer) cluster(ctx context.Context) {
 	g.networks()
 	if g.facts.Cluster != "" {
 		g.facts.Installed = slices.DeleteFunc(services.Units(services.All()), func(unit string) bool { return !g.exists(templates.UnitDir + "/" + unit) })
+		g.facts.ArchivedImages = g.exists(step.ArchivedImagesPath)
 	} else {
 		g.facts.MarkLost = g.exists(templates.UnitDir + "/" + templates.RenewTimer)
 		g.left()

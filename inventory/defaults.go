@@ -177,6 +177,10 @@ func (i Inventory) in(dir string) Inventory {
 		i.Standby.Primary = inDir(dir, i.Standby.Primary)
 	}
 	i.Registries = i.Registries.in(dir)
+	i.Settings.Images = slices.Clone(i.Settings.Images)
+	for n, name := range i.Settings.Images {
+		i.Settings.Images[n] = inDir(dir, name)
+	}
 	i.Network.Manifests = slices.Clone(i.Network.Manifests)
 	for n, f := range i.Network.Manifests {
 		i.Network.Manifests[n].Path = inDir(dir, f.Path)

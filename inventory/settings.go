@@ -40,6 +40,8 @@ type Settings struct {
 	Resources map[string]Resources
 	// Prepare is the consent to install missing packages on hosts, and to turn their swap off.
 	Prepare bool
+	// Images are the paths of archives with images for all nodes. Parsing does not read them, and backups do not contain them.
+	Images []string
 }
 
 // normalSettings are Settings in the normal form of the file.
@@ -57,6 +59,7 @@ type normalSettings struct {
 	Charts        []Chart                      `yaml:"charts,omitempty"`
 	Resources     map[string]Resources         `yaml:"resources,omitempty"`
 	Prepare       bool                         `yaml:"prepare,omitempty"`
+	Images        []string                     `yaml:"images,omitempty"`
 }
 
 // withSettings adds the keys of Settings to the others at the top of the file.
@@ -74,6 +77,7 @@ func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[strin
 		"resources":     func(v value) { s.Resources = r.resources(v) },
 		"manifests":     func(v value) { s.Manifests = r.manifests(v) },
 		"charts":        func(v value) { s.Charts = r.charts(v) },
+		"images":        func(v value) { s.Images = r.images(v) },
 	})
 	return r.withSetup(&s.Setup, top)
 }

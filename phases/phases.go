@@ -108,6 +108,8 @@ type Cluster struct {
 	DeleteData []string
 	// AddonVolumes are the directories that a restored cluster has for the volumes of add-ons, by node.
 	AddonVolumes map[string][]string
+	// ImageSteps are the steps for the archives in Settings.Images, by node. Other nodes keep the images that they have.
+	ImageSteps map[string]step.List `json:",omitempty"`
 
 	// Decrypt returns the plain text of a file that sops has encrypted. If it is nil, such files are refused.
 	Decrypt func(text string) (string, error) `json:"-"`

@@ -22,6 +22,7 @@ import (
 
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/imagearchive/archivetest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step/steptest"
 	"github.com/muster-project/muster/remote/sshtest"
@@ -213,11 +214,19 @@ func (p *process) setUser(ctx context.Context, argv []string, exists bool, alrea
 	})
 }
 
+// Images returns the images that a machine has from the inventory's archives.
+func (m *Machine) Images() archivetest.Ctr {
+	return archivetest.Ctr(path.Join(m.Root, facts.ContainerdDir))
+}
+
 // ctr lists and imports images. Each is a file below containerd's directory.
 func (p *process) ctr(ctx context.Context, stdin io.Reader, argv []string) (string, error) {
 	file := func(ref string) string { return facts.ContainerdDir + "/" + url.PathEscape(ref) }
 	if state, err := p.State(ctx, templates.ContainerdService); err != nil || !state.Active {
 		return "", fmt.Errorf("containerd does not answer: %w", steptest.ExitError(1))
+	}
+	if slices.Contains(argv, "check") || slices.Contains(argv, "label") || slices.Contains(argv, "--platform") {
+		return p.Images().Run(stdin, argv)
 	}
 	if slices.Contains(argv, "ls") {
 		ref, _, _ := strings.Cut(strings.TrimPrefix(argv[len(argv)-1], "name=="), ",")

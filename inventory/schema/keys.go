@@ -103,6 +103,7 @@ func clusterKeys() []Key {
 		{"podSecurity", section("podSecurity"), "", "Pod Security Standards for namespaces without labels of their own"},
 		{"loadBalancer", section("loadBalancer"), "", "addresses for Services of the type LoadBalancer"},
 		{"addons", addonsValue(), "", "programs that run in the cluster, as a list of names or with their options (addons.md)"},
+		{"images", list(one(Text)), "", "archives of container images, which every node imports before its first pod starts, and keeps"},
 		{"manifests", list(one(Text)), "", "files or directories of API objects, which are applied in this order once the cluster works"},
 		{"charts", list(section("charts")), "", "releases of Helm, which follow the manifests"},
 		{"dns", section("dns"), "", "what the cluster's DNS answers besides its own names"},

@@ -18,6 +18,7 @@ dataDirs: {etcd: /data/etcd, containerd: /data/containerd}
 containerd:
   dropIns: [devices.toml]
   runtimes: {crun: {binary: /usr/bin/crun}}
+images: [images.tar, /srv/shop.tar.gz]
 manifests: [namespaces.yaml]
 charts:
 - {name: flux, namespace: flux-system, archive: flux2.tgz, values: [flux.yaml], manifests: [sync.yaml]}

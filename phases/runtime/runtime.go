@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package runtime plans the container runtime: kernel features and settings,
-// containerd with runc, muster's shim and the stock one, and the image of pod
-// sandboxes.
+// containerd with runc, muster's shim and the stock one, the image of pod
+// sandboxes, and the images of the inventory's archives.
 //
 // On hosts it owns containerd.service, muster-shim.service, /run/muster-shim,
 // /etc/containerd, /var/lib/containerd, /run/containerd, /opt/containerd,
@@ -58,7 +58,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	install := plan.Task{
 		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
-	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service), Needs: []plan.ID{install.ID()}}
+	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service, c.ImageSteps[h.Name]), Needs: []plan.ID{install.ID()}}
 	return []plan.Task{install, run}, nil
 }
 
