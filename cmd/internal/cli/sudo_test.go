@@ -17,7 +17,7 @@ func TestCommandsThatConnectTakeTheSudoPassword(t *testing.T) {
 	walk = func(c *cobra.Command) {
 		path := c.CommandPath()
 		connects := c.Flags().Lookup("bundle") != nil && !strings.HasPrefix(path, "muster bundle") && !strings.HasPrefix(path, "muster lab") ||
-			c.Name() == "ssh-setup" || path == "muster inventory new" || path == "muster fleet exec"
+			c.Name() == "ssh-setup" || strings.HasSuffix(path, " images save") || path == "muster inventory new" || path == "muster fleet exec"
 		if has := c.Flags().Lookup("sudo-password-file") != nil; has != connects {
 			t.Errorf("%s: has the flag: %t", path, has)
 		}

@@ -26,13 +26,14 @@ import (
 // NewImagesCommand returns the command images.
 func NewImagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "images", Short: "Manage the images in the cluster's registry",
+		Use: "images", Short: "Save images, and manage those in the cluster's registry",
 		Long: "Manage the images in the registry add-on, which serves nodes that cannot reach any other " +
-			"registry. A pod refers to such an image by its original name, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.",
+			"registry. A pod refers to such an image by its original name, or as `image: " + inventory.ClusterRegistry + "/shop/web:1`.\n\n" +
+			"`save` needs no add-on: it writes an archive for the inventory's key `images`.",
 		SuggestFor: []string{"image", "registry"},
 	}
 	console.AddGroup(cmd, console.Changing, newImagesPushCommand(), newImagesRemoveCommand())
-	console.AddGroup(cmd, console.Reading, newImagesListCommand())
+	console.AddGroup(cmd, console.Reading, newImagesListCommand(), newImagesSaveCommand())
 	return cmd
 }
 
