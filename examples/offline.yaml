@@ -1,6 +1,7 @@
 # No machine has internet access. Carry muster and a packed bundle to the site
 # (`muster help bundle-guide`), and run `muster init --bundle FILE`. Then load your
-# own images into the cluster's registry with `muster images push`.
+# own images into the cluster's registry with `muster images push`. Images that the
+# first `init` needs go into an archive: see `muster images save --help`.
 apiVersion: muster/v1
 cluster: island
 kubernetes: 1.37.3
