@@ -192,6 +192,7 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 bench: NEEDS = lab bundle ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/daily -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers

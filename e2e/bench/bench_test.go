@@ -28,7 +28,7 @@ func someRuns() results {
 		r.muster = append(r.muster, musterRun{
 			init: cost{seconds(wall), seconds(wall - 1)}, initReport: report,
 			join: cost{seconds(10 + float64(i)), seconds(8)}, joinReport: runReport{Schema: runSchema, BytesSent: 90_000_000, Tasks: []span{{Task: "w-1/cni/ready", To: 9}}},
-			idle: idle(1), daily: daily{seconds(0.5), seconds(1), seconds(2), seconds(3)},
+			idle: idle(1),
 		})
 		r.peer = append(r.peer, peerRun{
 			prepared: preparation{copyPrograms: seconds(9), copyImages: seconds(14), importImages: seconds(15)},

@@ -5,19 +5,13 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/lab"
 )
 
@@ -63,16 +57,7 @@ func (b *bench) musterRun(ctx context.Context, l *lab.Lab) (musterRun, error) {
 		_, err := b.command(ctx, filepath.Join(b.dir, "kubectl"), strings.Fields(args)...)
 		return err
 	}
-	if r.idle, err = b.idle(ctx, l, "pause", kubectl); err != nil {
-		return r, err
-	}
-	if err := kubectl("delete deployment idle --cascade=foreground"); err != nil {
-		return r, err
-	}
-	if _, err := do(whole, secondWorker, new(runReport), "apply"); err != nil {
-		return r, err
-	}
-	r.daily, err = b.daily(ctx, l)
+	r.idle, err = b.idle(ctx, l, "pause", kubectl)
 	return r, err
 }
 
@@ -82,45 +67,6 @@ func (b *bench) command(ctx context.Context, name string, args ...string) ([]byt
 	cmd.Env = append(os.Environ(),
 		"MUSTER_INVENTORY="+filepath.Join(b.dir, "inventory.yaml"), "KUBECONFIG="+filepath.Join(b.dir, "kubeconfig"), "MUSTER_BUNDLE="+b.bundle.Dir())
 	return program.Output(cmd)
-}
-
-// dailyRounds is how often a run repeats the short commands, in turn.
-const dailyRounds = 5
-
-// daily measures commands that find nothing to do, beside a login to each host.
-func (b *bench) daily(ctx context.Context, l *lab.Lab) (d daily, err error) {
-	var logins [][]string
-	for _, machine := range []string{controlPlane, worker, secondWorker} {
-		ssh, err := l.SSH(machine)
-		if err != nil {
-			return d, err
-		}
-		logins = append(logins, append(ssh, "true"))
-	}
-	together := func(commands ...[]string) time.Duration {
-		begun := time.Now()
-		var all errgroup.Group
-		for _, argv := range commands {
-			all.Go(func() error {
-				_, err := b.command(ctx, argv[0], argv[1:]...)
-				return err
-			})
-		}
-		err = errors.Join(err, all.Wait())
-		return time.Since(begun)
-	}
-	poll.Sleep(ctx, idleAfter)
-	var ssh, apply, status []time.Duration
-	for range dailyRounds {
-		ssh, apply, status = append(ssh, together(logins...)), append(apply, together([]string{b.muster, "apply"})), append(status, together([]string{b.muster, "status"}))
-	}
-	d = daily{ssh: document.Median(ssh), apply: document.Median(apply), status: document.Median(status)}
-
-	// A change that takes no time itself, so that all the rest is the gate.
-	whole, unread := os.ReadFile(l.Inventory())
-	err = errors.Join(err, unread, os.WriteFile(filepath.Join(b.dir, "inventory.yaml"), append(whole, "sysctl: {vm.swappiness: 1}\n"...), 0o600))
-	d.gate = (together([]string{b.muster, "apply"}) - d.apply) / time.Duration(len(logins))
-	return d, err
 }
 
 // without cuts the worker out of an inventory as the lab writes it: hosts are

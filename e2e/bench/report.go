@@ -67,17 +67,13 @@ func rows(r results) []row {
 	peerInit := times(r.peer, func(p peerRun) time.Duration { return p.init.wall })
 	peerBare := times(r.peer, func(p peerRun) time.Duration { return p.prepared.all() + p.init.wall + p.network.wall })
 	peerJoin := times(r.peer, func(p peerRun) time.Duration { return p.join.wall })
-	ssh := times(r.muster, func(m musterRun) time.Duration { return m.daily.ssh })
-	const initAlone, joinAlone, login = "`kubeadm init` alone", "`kubeadm join`, prepared", "`ssh HOST true`"
+	const initAlone, joinAlone = "`kubeadm init` alone", "`kubeadm join`, prepared"
 	return slices.Concat([]row{
 		compare("bare control plane until DNS answers, s", "kubeadm, the same", dns, peerBare).top(),
 		compare("the same, s", initAlone, dns, peerInit).top(),
 		compare("all of `muster init`, s", initAlone, times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
 		compare("bare worker until Ready, s", joinAlone, values(r.muster, func(m musterRun) float64 { return m.joinReport.taskEnd(worker + "/cni/ready") }), peerJoin).top(),
 		compare("all of `muster join`, s", joinAlone, times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
-		compare("`apply` of 3 hosts with nothing to do, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.apply }), ssh).top(),
-		compare("`status` of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.status }), ssh).top(),
-		compare("the gate, for each of 3 hosts, s", login, times(r.muster, func(m musterRun) time.Duration { return m.daily.gate }), ssh),
 	},
 		r.idleRows("idle worker", true, func(a atRest) usage { return a.empty[worker] }),
 		r.idleRows(fmt.Sprintf("worker with %d pods", idlePods), true, func(a atRest) usage { return a.withPods[worker] }),

@@ -29,11 +29,7 @@ type musterRun struct {
 	init, join             cost
 	initReport, joinReport runReport
 	idle                   atRest
-	daily                  daily
 }
-
-// daily are the times of commands for three hosts.
-type daily struct{ ssh, apply, status, gate time.Duration }
 
 // peerRun is the same by kubeadm.
 type peerRun struct {
