@@ -76,5 +76,5 @@
 //   - k9s: the variable for its version in bundle/build/clients.go. Its k8s.io/client-go is 0.34, and its project
 //     names no range of Kubernetes.
 //   - pause: pauseVersion in bundle/build/catalogue.go. The program is muster's own. Another version restarts
-//     containerd on every node, so it changes only with the program.
+//     containerd on every node, so it changes only if sandboxes have to behave differently.
 package build

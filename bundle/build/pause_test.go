@@ -3,6 +3,7 @@
 package build
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -32,6 +33,19 @@ func TestPauseIsSmall(t *testing.T) {
 	out, err := exec.Command(program, "-v").Output()
 	if want := "pause " + pauseVersion + " (muster)\n"; err != nil || string(out) != want {
 		t.Errorf("-v says %q, %v; want %q", out, err, want)
+	}
+}
+
+func TestPausePrintsAndContinues(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), buildPause(t), "-l")
+	var out strings.Builder
+	cmd.Stdout = &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	waitUntil(t, "pause waits for signals", func() bool { return strings.HasPrefix(statusField(cmd.Process.Pid, "State"), "S") })
+	if err := errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()); err != nil || out.String() != "pause "+pauseVersion+" (muster)\n" {
+		t.Errorf("it has printed %q: %v", out.String(), err)
 	}
 }
 

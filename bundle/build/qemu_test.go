@@ -69,7 +69,7 @@ func TestPauseForARM64(t *testing.T) {
 		t.Errorf("-v prints %q, %v", out, err)
 	}
 	// The shell leaves a child behind, and becomes pause.
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", "sleep 1 & exec qemu-aarch64-static "+dir+"/pause")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "sleep 1 & exec qemu-aarch64-static "+dir+"/pause -l")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

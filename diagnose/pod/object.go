@@ -23,15 +23,18 @@ import (
 )
 
 // pausePod meets the restricted Pod Security Standard. It has no priority: for a critical pod a full node would evict another.
-// One container prints a line and ends, and the other keeps the pod running. The volume with its token tests the kubelet's mounts.
+// Its container prints a line, and keeps running. The volume with its token tests the kubelet's mounts.
 const pausePod = `{"apiVersion": "v1", "kind": "Pod",
 	"metadata": {"name": %[1]q, "labels": {"` + testLabel + `": "true"}, "annotations": {"muster-project.github.io/network": "flannel"}},
 	"spec": {"nodeName": %[2]q, "tolerations": [{"operator": "Exists"}], "restartPolicy": "Never",
 	"enableServiceLinks": false, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": %[4]d,
-	"containers": [{"name": "log", "image": %[3]q, "args": ["-v"], ` + restricted + `}, {"name": "test", "image": %[3]q, ` + restricted + `}]}}`
+	"containers": [{"name": "test", "image": %[3]q, "args": ["-l"], ` + restricted + `}]}}`
 
 // warningTime is how long a pod may take to start if the kubelet has reported a failure. It repeats a sandbox after 10 to 15 s.
 const warningTime = 20 * time.Second
+
+// outputTime is how long the output of a container that runs may take to reach its log.
+const outputTime = 10 * time.Second
 
 // objectTime is how long a kubelet may take to start a pod, and to report that.
 const objectTime = time.Minute
@@ -106,7 +109,6 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 			return diagnose.Pod{Finding: diagnose.NotTried("admission has changed the images of the test pod")}, ""
 		}
 	}
-	logs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c objects.Container) bool { return c.Name == "log" && c.State.Terminated == nil })
 	switch {
 	case strings.HasPrefix(p.Status.Reason, "OutOf"): // the kubelet has rejected it: the node is full
 		report.Finding = diagnose.NotTried(p.Status.Message)
@@ -114,7 +116,7 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 		report.Finding = diagnose.Start(strings.TrimRight("the test pod has failed: "+p.Status.Reason+": "+p.Status.Message, ": "))
 	case p.Status.Phase == "Pending" && len(p.Status.ContainerStatuses) > 0:
 		return report, diagnose.StillCreating
-	case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0 || logs:
+	case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0:
 		return report, "the test pod is " + p.Status.Phase
 	default:
 		report.UID = p.Metadata.UID
@@ -130,7 +132,7 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 	defer cancel()
 	waitsFor := ""
 	// The pause is fixed. That of package poll grows with the load, which the start of the pod itself causes.
-	for begun := time.Now(); poll.Sleep(limited, 300*time.Millisecond+time.Since(begun)/50); {
+	for begun := time.Now(); poll.Sleep(limited, 150*time.Millisecond+time.Since(begun)/50); {
 		p, err := kube.Read[podState](host.Reader(limited, o.host.API, o.as), podsPath+"/"+o.name)
 		if err != nil {
 			waitsFor = cmp.Or(waitsFor, err.Error())
@@ -163,7 +165,12 @@ func (o *Object) lastWarning(ctx context.Context) string {
 func (o *Object) readLog(ctx context.Context) *diagnose.Finding {
 	ctx, cancel := context.WithTimeout(ctx, warningTime)
 	defer cancel()
-	text, err := host.Reader(ctx, o.host.API, o.as)(podsPath + "/" + o.name + "/log?container=log")
+	var text []byte
+	begun := time.Now()
+	err := poll.Until(ctx, func(ctx context.Context) (done bool, err error) {
+		text, err = host.Reader(ctx, o.host.API, o.as)(podsPath + "/" + o.name + "/log?container=test")
+		return len(text) > 0 || time.Since(begun) > outputTime, err
+	})
 	switch {
 	case err != nil:
 		return diagnose.About("", "pod-logs", "the log of a pod cannot be read", err.Error())

@@ -17,8 +17,13 @@ TEXT ·pause(SB), NOSPLIT|NOFRAME, $0-0
 	MOVQ 16(BX), AX
 	CMPB (AX), $'-'
 	JNE  block
-	CMPW 1(AX), $'v'
+	MOVWLZX 1(AX), R12
+	CMPL R12, $'v'
+	JEQ  print
+	CMPL R12, $'l'
 	JNE  block
+
+print:
 	LEAQ -32(BX), SI
 	MOVQ $VERSION_0, AX
 	MOVQ AX, (SI)
@@ -29,6 +34,8 @@ TEXT ·pause(SB), NOSPLIT|NOFRAME, $0-0
 	MOVL $VERSION_BYTES, DX
 	MOVL $SYS_write, AX
 	SYSCALL
+	CMPL R12, $'l'
+	JEQ  block
 
 exit:
 	MOVL $0, DI

@@ -20,9 +20,13 @@ TEXT ·pause(SB), NOSPLIT|NOFRAME, $0-0
 	MOVBU (R0), R1
 	CMP   $'-', R1
 	BNE   block
-	MOVHU 1(R0), R1
-	CMP   $'v', R1
+	MOVHU 1(R0), R11
+	CMP   $'v', R11
+	BEQ   print
+	CMP   $'l', R11
 	BNE   block
+
+print:
 	MOVD  $VERSION_0, R0
 	MOVD  R0, (R10)
 	MOVD  $VERSION_1, R0
@@ -34,6 +38,8 @@ TEXT ·pause(SB), NOSPLIT|NOFRAME, $0-0
 	MOVD  $VERSION_BYTES, R2
 	MOVD  $SYS_write, R8
 	SVC
+	CMP   $'l', R11
+	BEQ   block
 
 exit:
 	MOVD $0, R0
