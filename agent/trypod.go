@@ -35,7 +35,7 @@ type try struct {
 func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	switch r.Op {
 	case protocol.OpPod:
-		report, err := a.startPod(ctx, r.Reserved)
+		report, err := a.startPod(ctx, r)
 		return answer(w, report, err)
 	case protocol.OpPodCreate:
 		report, err := a.createPod(ctx, r)
@@ -71,13 +71,17 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 }
 
 // startPod replaces the session's test pod.
-func (a *Agent) startPod(ctx context.Context, reserved connectivity.Reservation) (report diagnose.Pod, err error) {
+func (a *Agent) startPod(ctx context.Context, r protocol.Request) (report diagnose.Pod, err error) {
 	a.try.mu.Lock()
 	defer a.try.mu.Unlock()
 	if err := a.try.closePod(ctx); err != nil {
 		return report, err
 	}
-	a.try.pod, report = pod.Start(ctx, a.Host, reserved)
+	if r.Peer {
+		a.try.pod, report = pod.StartPeer(ctx, a.Host)
+	} else {
+		a.try.pod, report = pod.Start(ctx, a.Host, r.Reserved)
+	}
 	return report, nil
 }
 

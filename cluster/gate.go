@@ -74,8 +74,8 @@ func (c *Cluster) runGated(ctx context.Context, p plan.Plan, r *record) (plan.Re
 func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 	config := gate.Config{
 		Inventory: c.Inventory, Facts: c.Pool.LastFacts(), Plan: p, Run: run, Hosts: c.Pool, Keep: gatedGoals[p.Goal], Timeout: c.healthTimeout(),
-		Probe: func(ctx context.Context, hosts []string) (map[string]diagnose.Probes, error) {
-			return health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts)
+		Probe: func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error) {
+			return health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts, peer)
 		},
 		Report: func(text string) { c.emit(EventGate, text) },
 	}

@@ -30,6 +30,11 @@ func (p *Pool) StartPod(ctx context.Context, name string, reserved connectivity.
 	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPod, Reserved: reserved})
 }
 
+// StartPeer is StartPod for a pod that only accepts connections, which is faster.
+func (p *Pool) StartPeer(ctx context.Context, name string) (diagnose.Pod, error) {
+	return call[diagnose.Pod](ctx, p, name, protocol.Request{Op: protocol.OpPod, Peer: true})
+}
+
 // CreatePod has a control plane create a node's test pod in the API. It exists until EndPod of the control plane, or until
 // that connection ends.
 func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, node string) (diagnose.Pod, error) {

@@ -121,7 +121,9 @@ type Request struct {
 	Ranges      []inventory.AddressRange `json:",omitempty"`
 	Count       int                      `json:",omitempty"` // of test pods
 	Reserved    connectivity.Reservation `json:",omitempty"`
-	As          host.Credentials         `json:",omitzero"`
+	// Peer limits OpPod to the pod's network.
+	Peer bool             `json:",omitempty"`
+	As   host.Credentials `json:",omitzero"`
 
 	Trial  *Trial  `json:",omitempty"`
 	Direct bool    `json:",omitempty"` // muster sends the blob itself

@@ -53,6 +53,15 @@ func Start(ctx context.Context, h *host.Host, reserved connectivity.Reservation)
 	if f := diagnose.Local(ctx, h); f != nil {
 		return nil, diagnose.Pod{Finding: f}
 	}
+	return start(ctx, h, reserved, sandbox)
+}
+
+// StartPeer is Start for a pod that only accepts the connections of other hosts' pods, so the runtime starts no sandbox.
+func StartPeer(ctx context.Context, h *host.Host) (*Pod, diagnose.Pod) {
+	return start(ctx, h, "", func(context.Context, *cri.Client, string) error { return nil })
+}
+
+func start(ctx context.Context, h *host.Host, reserved connectivity.Reservation, sandbox func(context.Context, *cri.Client, string) error) (*Pod, diagnose.Pod) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	runtime := cri.New(h.Path(templates.ContainerdSocket))

@@ -3,7 +3,7 @@
 // Package gate stops a run at the first host that a change breaks, and takes the change back there.
 //
 // Before the first host is disturbed, all are probed (package health). A host returns its slot when it passes what it
-// passed then. A witness, which is a host without the change, is probed with it: a probe that fails on both
+// passed then. After a failure a witness, which is a host without the change, is probed with it: a probe that fails on both
 // has another cause, so the run stops and nothing is taken back.
 package gate
 
@@ -50,7 +50,7 @@ type Config struct {
 	Run       history.Run
 	Hosts     Hosts
 	// Probe is health.Probe.
-	Probe func(ctx context.Context, hosts []string) (map[string]diagnose.Probes, error)
+	Probe func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error)
 	// Keep is why nothing is taken back, and what to do instead. It is empty if changes are taken back.
 	Keep string
 	// Timeout is how long a host may fail its probes after a change.
@@ -140,7 +140,7 @@ func (g *Gate) Measure(ctx context.Context) error {
 	}
 	g.Report("testing " + prose.ShortList(hosts) + " before the change")
 	begun := time.Now()
-	before, err := g.Probe(ctx, g.controlPlaneFirst(hosts))
+	before, err := g.Probe(ctx, g.controlPlaneFirst(hosts), "")
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (w *world) TakeBack(_ context.Context, host string, _ protocol.Trial) (step
 
 func (*world) TryLogin(context.Context, string) error { return nil }
 
-func (w *world) probe(_ context.Context, hosts []string) (map[string]diagnose.Probes, error) {
+func (w *world) probe(_ context.Context, hosts []string, _ string) (map[string]diagnose.Probes, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	all := map[string]diagnose.Probes{}

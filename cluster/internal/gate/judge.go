@@ -31,15 +31,17 @@ type verdict struct {
 
 // round is one call of Probe for all hosts that have waited for it.
 type round struct {
-	hosts   []string
-	done    chan struct{}
-	witness string
-	results map[string]diagnose.Probes
-	err     error
+	hosts []string
+	// decisive is set if a host may get a verdict from the round, which needs the probes of the witness.
+	decisive bool
+	done     chan struct{}
+	witness  string
+	results  map[string]diagnose.Probes
+	err      error
 }
 
 // probe returns a round that began after the call. The first host of a round runs it.
-func (g *Gate) probe(ctx context.Context, host string) *round {
+func (g *Gate) probe(ctx context.Context, host string, decisive bool) *round {
 	g.mu.Lock()
 	first := g.next == nil
 	if first {
@@ -47,6 +49,7 @@ func (g *Gate) probe(ctx context.Context, host string) *round {
 	}
 	r := g.next
 	r.hosts = append(r.hosts, host)
+	r.decisive = r.decisive || decisive
 	g.mu.Unlock()
 	if !first {
 		<-r.done
@@ -61,11 +64,11 @@ func (g *Gate) probe(ctx context.Context, host string) *round {
 	g.next = nil
 	r.witness = g.witness(r.hosts)
 	g.mu.Unlock()
-	hosts := g.controlPlaneFirst(r.hosts)
-	if r.witness != "" {
-		hosts = append(hosts, r.witness)
+	hosts, peer := g.controlPlaneFirst(r.hosts), r.witness
+	if r.decisive && r.witness != "" {
+		hosts, peer = append(hosts, r.witness), ""
 	}
-	r.results, r.err = g.Probe(ctx, hosts)
+	r.results, r.err = g.Probe(ctx, hosts, peer)
 	return r
 }
 
@@ -124,7 +127,7 @@ func (g *Gate) judge(ctx context.Context, host string, timeout time.Duration, lo
 		if login {
 			loggingIn.Go(func() { refused = g.Hosts.TryLogin(ctx, host) })
 		}
-		r := g.probe(ctx, host)
+		r := g.probe(ctx, host, attempt > 1 || timeout == 0)
 		loggingIn.Wait()
 		if r.err != nil {
 			return nil, r.err

@@ -66,6 +66,8 @@ type look struct {
 	facts     map[string]facts.Facts
 	// writer is the control plane that creates the objects of tests. If it is empty, pods are started without the API.
 	writer string
+	// peer is a node that is not tested itself. It may be empty.
+	peer string
 }
 
 func newLook(inv inventory.Inventory, hosts Hosts) *look {

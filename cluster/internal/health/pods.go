@@ -35,7 +35,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 
 // reach has a pod try what it should reach, and ends it.
 func (l *look) reach(ctx context.Context, i int, st *Host, aims diagnose.Aims) {
-	if st.Pod == nil || !st.Pod.Starts {
+	if st.Pod == nil || !st.Pod.Starts || st.Name == l.peer {
 		return
 	}
 	for n := 1; n < len(l.pods) && len(aims.Pods) < peersTried; n++ {

@@ -46,14 +46,17 @@ func UsesPodNetwork(probe string) bool {
 type examiner interface {
 	podCreator
 	Examine(ctx context.Context, host string) (diagnose.Examination, error)
+	StartPeer(ctx context.Context, host string) (diagnose.Pod, error)
 	Facts(ctx context.Context, hosts []string) (map[string]facts.Facts, error)
 	CreateService(ctx context.Context, host string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
 }
 
 // Probe runs the probes of the named hosts, whose pods are each other's peers. If the first one is a control plane, it is
 // preferred for the API, and what the cluster has once is tested too; every control plane gets those results.
-func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []string) (map[string]diagnose.Probes, error) {
+// peer is a further node that only accepts their connections, which takes no pod of the API. It may be empty.
+func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []string, peer string) (map[string]diagnose.Probes, error) {
 	l := newLook(inv, hosts)
+	l.peer = peer
 	aims, err := Aims(l.cluster)
 	if err != nil {
 		return nil, err
@@ -72,6 +75,7 @@ func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []st
 		}
 	}
 	l.each(func(i int, h *Host) {
+		h.Asked = h.Name == peer
 		if probes := all[h.Name]; probes != nil {
 			probes[ProbeHost] = nil
 			if err := l.examine(ctx, i); err != nil {

@@ -40,6 +40,8 @@ func (n fullNode) StartPod(context.Context, string, connectivity.Reservation) (d
 	return n.sandbox, nil
 }
 
+func (n fullNode) StartPeer(context.Context, string) (diagnose.Pod, error) { return n.sandbox, nil }
+
 func (fullNode) PodReaches(context.Context, string, diagnose.Aims) (diagnose.Reached, error) {
 	return diagnose.Reached{API: true, DNS: true}, nil
 }
@@ -60,7 +62,7 @@ func TestAFullNodeThatStartsNoSandboxHasRegressed(t *testing.T) {
 		t.Fatal(err)
 	}
 	probe := func(sandbox diagnose.Pod) diagnose.Probes {
-		all, err := health.Probe(t.Context(), inv, fullNode{sandbox}, []string{"a"})
+		all, err := health.Probe(t.Context(), inv, fullNode{sandbox}, []string{"a"}, "")
 		if err != nil {
 			t.Fatal(err)
 		}

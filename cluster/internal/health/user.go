@@ -206,6 +206,11 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	hosts, ok := l.hosts.(examiner)
+	if ok && st.Name == l.peer {
+		if pod, err := hosts.StartPeer(ctx, st.Name); err != nil || pod.Finding == nil { // other networks need a pod of the API
+			return pod, err
+		}
+	}
 	if !ok || l.writer == "" || !probes.Passed("node") {
 		return l.created.Start(ctx, l.cluster, l.hosts, st.Name, "")
 	}
