@@ -26,7 +26,9 @@ type Phase struct{}
 func (Phase) Name() string { return "preflight" }
 
 // About is the help text.
-func (Phase) About() string { return "check that the hosts meet the requirements, and mark them as part of the cluster" }
+func (Phase) About() string {
+	return "check that the hosts meet the requirements, and mark them as part of the cluster"
+}
 
 // ForJoin has the firewalls of the other hosts accept the new addresses.
 func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {

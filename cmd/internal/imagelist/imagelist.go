@@ -26,7 +26,7 @@ import (
 func Of(ctx context.Context, inv inventory.Inventory) ([]string, error) {
 	files := inv.Settings.AllManifests()
 	for _, f := range inv.Network.Manifests {
-		files = append(files, inventory.Attachment{Path: f.Path, Text: f.Text})
+		files = append(files, inventory.Attachment(f))
 	}
 	var all []string
 	for _, f := range files {
