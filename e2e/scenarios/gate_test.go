@@ -42,10 +42,10 @@ func (c *campaign) harmUnderQuota(t *testing.T) {
 
 // viewsAgree freezes a service, which no check and no comparison of files can see.
 func (c *campaign) viewsAgree(t *testing.T) {
-	c.on(t, "w-1", "systemctl freeze muster-proxier")
-	defer c.on(t, "w-1", "systemctl thaw muster-proxier")
+	c.on(t, "w-1", "systemctl freeze muster-reconciler")
+	defer c.on(t, "w-1", "systemctl thaw muster-reconciler")
 	for command, code := range map[string]int{"status": 1, "check": 0, "drift": 0} {
-		c.exits(t, code, "`systemctl thaw muster-proxier.service`", command)
+		c.exits(t, code, "`systemctl thaw muster-reconciler.service`", command)
 	}
 }
 
