@@ -88,21 +88,28 @@ func (a *Agent) decide(ctx context.Context) (d protocol.Decision, err error) {
 	if t.Before == nil {
 		return d, nil
 	}
-	begun := time.Now()
-	err = poll.Until(ctx, func(ctx context.Context) (bool, error) {
-		d.Fault = a.trialFault(ctx, t)
-		return d.Fault == "" || time.Since(begun) >= trialTime/2, context.Cause(ctx)
-	})
-	if err == nil && d.Fault != "" {
+	fault, err := a.lastingFault(ctx, t)
+	if err == nil && fault != "" {
 		var u step.Undoable
-		if u, err = a.takeBack(ctx, t); len(u.Targets) == 0 {
-			d.Fault = "" // the host is ill, and a run may repair it
+		if u, err = a.takeBack(ctx, t); err == nil && len(u.Targets) > 0 {
+			d.Fault = fault
+			_, err = a.lastingFault(ctx, t) // a node that is still NotReady would get the next change without a gate
 		}
 	}
 	if err != nil {
 		return d, err
 	}
 	return d, os.RemoveAll(a.Host.Path(trialDir))
+}
+
+// lastingFault repeats trialFault for as long as a service may need after a restart.
+func (a *Agent) lastingFault(ctx context.Context, t protocol.Trial) (fault string, err error) {
+	begun := time.Now()
+	err = poll.Until(ctx, func(ctx context.Context) (bool, error) {
+		fault = a.trialFault(ctx, t)
+		return fault == "" || time.Since(begun) >= trialTime/2, context.Cause(ctx)
+	})
+	return fault, err
 }
 
 func (a *Agent) noteLogin() {
