@@ -27,7 +27,6 @@ import (
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
@@ -71,6 +70,7 @@ type Gate struct {
 	probing chan struct{} // is full while probes run: a host has one test pod at a time
 
 	mu         sync.Mutex
+	canaries   int // hosts that are being probed as the first of their kind
 	next       *round
 	hosts      map[string]*progress
 	newNetwork bool        // hosts with and without the change cannot reach each other's pods
@@ -171,6 +171,9 @@ func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
 	if err := g.Measure(ctx); err != nil {
 		return err
 	}
+	if err := g.awaitCanaries(ctx); err != nil {
+		return err
+	}
 	host := t.About()
 	g.mu.Lock()
 	g.hosts[host].slots++
@@ -194,6 +197,7 @@ func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
 // Leave implements plan.Gate.
 func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
 	host := t.About()
+	defer g.beginTest(host)()
 	timeout := g.Timeout
 	if failure != nil { // the step has waited already
 		timeout = 0
@@ -223,19 +227,6 @@ func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
 		return g.Hosts.SetTrial(ctx, host, nil)
 	}
 	return nil
-}
-
-// triesKubelet reports whether a host is the first of its kind whose kubelet has changed. It has to pass twice, as
-// some settings take effect only after the kubelet has published them in its Node.
-func (g *Gate) triesKubelet(host string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for name, p := range g.hosts {
-		if p.passed && p.slots == 0 && p.changed(kubelet.Phase{}.Name()) && g.kinds[name] == g.kinds[host] {
-			return false
-		}
-	}
-	return g.hosts[host].changed(kubelet.Phase{}.Name())
 }
 
 func (g *Gate) reject(host string, v *verdict) {

@@ -31,6 +31,8 @@ type world struct {
 	keep  string
 	// servers makes the hosts three control planes.
 	servers bool
+	// mixed makes the first host a control plane, in a lane of its own.
+	mixed bool
 
 	mu              sync.Mutex
 	changed, undone []string
@@ -108,6 +110,10 @@ func (w *world) run(ctx context.Context) string {
 			c.Inventory.Hosts[i].Roles = []inventory.Role{inventory.ControlPlane}
 		}
 	}
+	if w.mixed {
+		c.Plan.Tasks[0].Lane, c.Plan.Slots[plan.ControlPlane] = plan.ControlPlane, plan.Slots{Max: 1}
+		c.Inventory.Hosts[0].Roles = []inventory.Role{inventory.ControlPlane}
+	}
 	c.Inventory.Network.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}
 	g, running := gate.New(ctx, c)
 	runner := plan.Runner{Gate: g, Events: g.Event, Agent: func(_ context.Context, host string) (plan.Agent, error) { return machine{w, host}, nil }}
@@ -152,6 +158,17 @@ func TestAnIllHostProvesNothing(t *testing.T) {
 			t.Errorf("changed %q, undone %q", w.changed, w.undone)
 		}
 	})
+}
+
+func TestWorkersWaitWhileTheControlPlaneFails(t *testing.T) {
+	for _, keep := range []string{"", "it is kept"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &world{mixed: true, keep: keep, fails: func(w *world, h string) bool { return h == "w-00" && w.has(h) }}
+			if says := w.run(t.Context()); len(w.changed) != 2 || len(w.unconfirmed) > 0 || !strings.HasPrefix(says, "w-00: health:") {
+				t.Errorf("changed %q: %s", w.changed, says)
+			}
+		})
+	}
 }
 
 func TestAChangedHostIsNoWitness(t *testing.T) {
