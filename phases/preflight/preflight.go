@@ -27,7 +27,7 @@ func (Phase) Name() string { return "preflight" }
 
 // About is the help text.
 func (Phase) About() string {
-	return "check that the hosts meet the requirements, and mark them as part of the cluster"
+	return "check that the hosts meet the requirements, and claim them"
 }
 
 // ForJoin has the firewalls of the other hosts accept the new addresses.
