@@ -184,7 +184,7 @@ var faults = FaultTable{
 	{"node-pressure", "pod", "new pods stay Pending, or are evicted from a node",
 		"free the resource that the node lacks; it accepts pods again some minutes later"},
 	{"node-cordoned", "pod", "new pods stay Pending or go to other nodes",
-		"when the work on it is over, `muster maintenance HOST off` if muster has moved its pods, and otherwise `kubectl uncordon NODE`"},
+		"when the work on it is over, `muster maintenance HOST off` if muster has moved its pods, and otherwise `kubectl uncordon HOST`"},
 	{"node-uninitialized", "pod", "with `cloudProvider: external`, new pods stay Pending or go to other nodes",
 		"install the cloud controller manager and read its log; if it does not find the machine, write `kubelet: {providerID: ...}` for the host"},
 	{"pods-untested", "pod", "with Calico, Cilium or another network of your own, muster does not test the pods of a host: the node is full, a policy restricts kube-system, or the command creates no pod",
@@ -202,8 +202,8 @@ var faults = FaultTable{
 		"on one subnet, the network may drop packets with pods' addresses, as EC2 and OpenStack do: set `network: {encapsulation: always}` and run " +
 			"`muster apply`; between subnets, allow UDP port 8472 (VXLAN), and between all hosts 51820 and 51821 with `backend: wireguard`. `ip route` has a route to each host's pods: `systemctl restart flanneld` sets it again"},
 	{"pods-mtu", "pod", "small answers arrive and large ones hang: TLS, uploads, `kubectl logs`",
-		"after a change of the pod network, pods from before it limit the MTU of their host: replace them, as `muster rolling --reboot` does. " +
-			"Otherwise the network between the hosts loses packets of full size: give the hosts' links the MTU that it carries, then `systemctl restart flanneld`"},
+		"`muster test connectivity` measures the largest packet that arrives. Remove a firewall rule that drops larger ones, or set the MTU of the hosts' links to what " +
+			"their network carries and run `systemctl restart flanneld`. If the backend of the pod network was changed, `muster rolling --reboot` replaces the pods with the former MTU"},
 	{"pod-api", "pod", "controllers and operators in pods report \"dial tcp 10.96.0.1:443: i/o timeout\"",
 		"see `journalctl -u muster-proxier` and `journalctl -u muster-balancer` on that host; a firewall may drop what pods send"},
 	{"pod-dns", "DNS", "programs in pods report \"no such host\" or \"i/o timeout\" for names of the cluster, always or sometimes",

@@ -87,6 +87,8 @@ var probeFaults = FaultTable{
 		"`journalctl -u kubelet -g lease` on HOST shows why; if it is all nodes, check the arguments of the API server, and webhooks for Leases"},
 	{"pod-logs", "kubelet", "`kubectl logs` fails or prints nothing for the pods of one node",
 		"check that /var/log/pods on that host is writable, and see `journalctl -u kubelet`"},
+	{"workers-closed", "pod", "all nodes are Ready, and new pods stay Pending",
+		"`kubectl describe nodes` shows the taints; remove one with `kubectl taint node NODE KEY-`, or run `kubectl uncordon NODE`. If a taint is intended, add it to the host in the inventory"},
 	{"addon-down", "pod", "CoreDNS or an add-on has no pod that is ready",
 		"`muster diagnose stuck` shows why its pods do not run"},
 	{"route-unusable", "pod", "pods of one node do not reach pods of another",

@@ -137,7 +137,7 @@ func (n Node) Finding() *Finding {
 		return found("node-uninitialized", n.Metadata.Name+" takes no pods until a cloud controller manager has initialized it")
 	}
 	if n.Spec.Unschedulable {
-		return found("node-cordoned", n.Metadata.Name+" is cordoned: new pods go to other nodes")
+		return found("node-cordoned", n.Metadata.Name+" is cordoned, and gets no new pods")
 	}
 	return nil
 }
