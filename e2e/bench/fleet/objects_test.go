@@ -64,15 +64,18 @@ func BenchmarkManyObjects(b *testing.B) {
 func BenchmarkStatusOfAThousand(b *testing.B) {
 	o, f := installed(b, 1000)
 	for b.Loop() {
-		created, most := f.Counts().TestPods, 0
+		created, since, most := f.Counts().TestPods, time.Now(), 0.0
 		stop := poll.Every(time.Second, func() {
 			now := f.Counts().TestPods
-			created, most = now, max(most, now-created)
+			if passed := time.Since(since); passed >= time.Second/2 { // ticks bunch up after a stall
+				most = max(most, float64(now-created)/passed.Seconds())
+				created, since = now, time.Now()
+			}
 		})
 		c, _, err := o.run(f, o.command(b.Context(), f, "status"))
 		stop()
 		must(b, err)
-		b.ReportMetric(float64(most), "peak-pods/s")
+		b.ReportMetric(most, "peak-pods/s")
 		b.ReportMetric(float64(c.memory)/1e6, "peak-MB")
 	}
 }
