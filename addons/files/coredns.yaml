@@ -133,6 +133,16 @@ spec:
       # Cloud controller managers may need DNS before they initialize a node.
       - key: node.cloudprovider.kubernetes.io/uninitialized
         effect: NoSchedule
+      # On workers if possible: nothing could take the replica of a control plane
+      # that is cut off out of the Service.
+      affinity:
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference:
+              matchExpressions:
+              - key: node-role.kubernetes.io/control-plane
+                operator: DoesNotExist
       # Always on different hosts. A single host is its own minimum, so all may
       # run there; hosts that are tainted (not ready, cordoned) do not count.
       topologySpreadConstraints:
