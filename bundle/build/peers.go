@@ -16,10 +16,10 @@ const etcdVersion = "3.7.5"
 // it asks for (`kubeadm config images list`). Names and tags are kubeadm's, as
 // are the paths in the images; what is in them is built from the same modules
 // as muster's own artifacts, so that a comparison is one of installers. The tags
-// of CoreDNS and etcd are therefore not the versions inside. There are none beside
-// an older Kubernetes.
+// of CoreDNS and etcd are therefore not the versions inside. An older Kubernetes has only
+// the images that change with its version, because the newest kubeadm installs it.
 func peers(version string) []recipe {
-	release := kubernetes.Newest()
+	release := kubernetes.Nearest(version)
 	if version != release.Version {
 		return nil
 	}
@@ -40,17 +40,22 @@ func peers(version string) []recipe {
 			diskMiB: 500, // beside the artifact kubernetes, whose packages it shares
 		}
 	}
-	return []recipe{
+	versioned := []recipe{
+		controlPlane("kube-apiserver"),
+		controlPlane("kube-controller-manager"),
+		controlPlane("kube-scheduler"),
+		peerProxy(release, registry+"kube-proxy:v"+version),
+	}
+	if version != kubernetes.Newest().Version {
+		return versioned
+	}
+	return append(versioned, []recipe{
 		{
 			name: "peer-kubeadm", version: version, group: bundle.Peer, license: "Apache-2.0",
 			module:  "k8s.io/kubernetes@v" + version,
 			makers:  []maker{kubernetesBuild(release, upstream("kubeadm"), upstream("kubectl"))},
 			diskMiB: 500,
 		},
-		controlPlane("kube-apiserver"),
-		controlPlane("kube-controller-manager"),
-		controlPlane("kube-scheduler"),
-		peerProxy(release, registry+"kube-proxy:v"+version),
 		{
 			name: "peer-etcd", version: etcdVersion, group: bundle.Peer, license: "Apache-2.0",
 			module: "go.etcd.io/etcd/server/v3@v" + etcdVersion,
@@ -76,7 +81,7 @@ func peers(version string) []recipe {
 			image:   pauseImage(registry + "pause:3.10.2"),
 			diskMiB: 1,
 		},
-	}
+	}...)
 }
 
 // imagePath is the PATH of the images.
