@@ -192,6 +192,8 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 bench: NEEDS = lab bundle ansible
 bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/outages -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/upgrade -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/daily -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md

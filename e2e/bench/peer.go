@@ -87,11 +87,7 @@ func (b *bench) preparePeer(ctx context.Context, l *lab.Lab, machine string, wan
 	if err := m.CopyPrograms(ctx); err != nil {
 		return p, fmt.Errorf("copy programs to %s: %w", machine, err)
 	}
-	flannel, err := b.bundle.Lookup("flannel")
-	if err == nil {
-		err = m.CopyFile(ctx, flannel, "/usr/local/bin/flanneld")
-	}
-	if err != nil {
+	if err := m.CopyFlannel(ctx); err != nil {
 		return p, fmt.Errorf("copy flannel to %s: %w", machine, err)
 	}
 	p.copyPrograms = time.Since(begin)

@@ -22,7 +22,7 @@ const flannelCNI = `{"name": "cbr0", "cniVersion": "0.3.1", "plugins": [
  "ipam": {"type": "host-local", "ranges": [[{"subnet": "%s"}]], "routes": [{"dst": "10.244.0.0/16"}]}},
 {"type": "portmap", "capabilities": {"portMappings": true}}]}`
 
-// ApplyFlannel creates its DaemonSet, on a control plane. Each node needs /usr/local/bin/flanneld.
+// ApplyFlannel creates its DaemonSet, on a control plane. Each node needs CopyFlannel.
 func (m Machine) ApplyFlannel(ctx context.Context) error {
 	image, err := m.Bundle.Lookup("peer-kube-proxy")
 	if err != nil {

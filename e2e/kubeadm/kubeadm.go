@@ -6,6 +6,7 @@ package kubeadm
 import (
 	"context"
 	"embed"
+	"fmt"
 
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/lab"
@@ -53,6 +54,46 @@ func (m Machine) Start(ctx context.Context) error {
 // CopyFile copies the first file of an artifact to a path.
 func (m Machine) CopyFile(ctx context.Context, from bundle.Artifact, path string) error {
 	return copyTo(ctx, m.Lab, m.Name, func(a archive) error { return a.fromBundle(m.Bundle, from.Files[0], path) })
+}
+
+// CopyFlannel copies the program that the pods of ApplyFlannel run.
+func (m Machine) CopyFlannel(ctx context.Context) error {
+	flannel, err := m.Bundle.Lookup("flannel")
+	if err != nil {
+		return err
+	}
+	return m.CopyFile(ctx, flannel, "/usr/local/bin/flanneld")
+}
+
+// copyProgram copies one file of an artifact to /usr/bin.
+func (m Machine) copyProgram(ctx context.Context, artifact, name string) error {
+	from, err := m.Bundle.Lookup(artifact)
+	if err != nil {
+		return err
+	}
+	for _, f := range from.Files {
+		if f.Name == name {
+			return copyTo(ctx, m.Lab, m.Name, func(a archive) error { return a.fromBundle(m.Bundle, f, "/usr/bin/"+name) })
+		}
+	}
+	return fmt.Errorf("the artifact %s has no file %s", artifact, name)
+}
+
+// LoadImages copies and imports the images of artifacts.
+func (m Machine) LoadImages(ctx context.Context, artifacts ...string) error {
+	for _, name := range artifacts {
+		image, err := m.Bundle.Lookup(name)
+		if err != nil {
+			return err
+		}
+		if err := m.CopyImage(ctx, image); err != nil {
+			return err
+		}
+		if err := m.ImportImage(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CopyImage copies an image for ImportImage.

@@ -5,11 +5,9 @@
 package scenarios
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -123,23 +121,6 @@ func (k kubeadmCluster) containers(t *testing.T, u *user) []string {
 	return strings.Split(all, "\n")
 }
 
-// dialErrors makes the errors that agnhost reports in an answer those of the request.
-type dialErrors struct{ http.RoundTripper }
-
-func (d dialErrors) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := d.RoundTripper.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil || !bytes.Contains(body, []byte("hello-")) {
-		return nil, errors.Join(errors.New(string(body)), err)
-	}
-	resp.Body = io.NopCloser(bytes.NewReader(body))
-	return resp, nil
-}
-
 // underTraffic counts the requests that fail and the pods that restart, while muster is killed once.
 func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 	before := k.containers(t, u)
@@ -156,7 +137,7 @@ func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 	for _, m := range k.machines {
 		loads.Go(func() { report("the NodePort of "+m, u.load(ctx, k.address(m)+":30080", 3), false) })
 	}
-	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: dialErrors{&http.Transport{
+	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: outage.DialErrors{RoundTripper: &http.Transport{
 		DisableKeepAlives: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return u.lab.Dial(ctx, to) },
 	}}}
 	loads.Go(func() { report("a pod, to the Service by name", outage.Load(ctx, client, k.byName(), 3), false) })

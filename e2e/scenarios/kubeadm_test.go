@@ -6,11 +6,11 @@ package scenarios
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -90,19 +90,14 @@ func (k kubeadmCluster) prepare(t *testing.T, m kubeadm.Machine) error {
 	if _, err := m.Lab.Run(ctx, m.Name, strings.Join(commands, "\n")); err != nil {
 		return err
 	}
-	err := m.Start(ctx)
-	for _, a := range m.Bundle.Artifacts() {
-		switch {
-		case err != nil:
-		case a.Name == "flannel":
-			err = m.CopyFile(ctx, a, "/usr/local/bin/flanneld")
-		case slices.Contains([]string{"agnhost", "peer-kube-proxy", "peer-pause", "peer-coredns"}, a.Name), server && a.Group == bundle.Peer && a.Kind == bundle.Image:
-			if err = m.CopyImage(ctx, a); err == nil {
-				err = m.ImportImage(ctx)
-			}
-		}
+	if err := errors.Join(m.Start(ctx), m.CopyFlannel(ctx)); err != nil {
+		return err
 	}
-	return err
+	images := []string{"agnhost", "peer-kube-proxy", "peer-pause", "peer-coredns"}
+	if server {
+		images = append(images, "peer-etcd", "peer-kube-apiserver", "peer-kube-controller-manager", "peer-kube-scheduler")
+	}
+	return m.LoadImages(ctx, images...)
 }
 
 // install installs the cluster with flannel, and starts the workloads.

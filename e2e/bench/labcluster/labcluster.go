@@ -81,6 +81,15 @@ func (c *Cluster) Configure(top, api string) error {
 	return os.WriteFile(c.file(), bytes.Replace(c.inventory, []byte("\napi:\n"), []byte("\n"+top+"\napi:\n  "+api+"\n"), 1), 0o600)
 }
 
+// Replace replaces a text in the inventory, for later calls of Configure too.
+func (c *Cluster) Replace(old, text string) error {
+	if !bytes.Contains(c.inventory, []byte(old)) {
+		return fmt.Errorf("the inventory does not contain %q", old)
+	}
+	c.inventory = bytes.Replace(c.inventory, []byte(old), []byte(text), 1)
+	return os.WriteFile(c.file(), c.inventory, 0o600)
+}
+
 // Muster runs muster, and returns its standard output.
 func (c *Cluster) Muster(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(c.dir, "muster"), args...)
