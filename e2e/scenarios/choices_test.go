@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/lab"
 )
@@ -40,9 +38,10 @@ func TestChoices(t *testing.T) {
 		{"to tunnels", "\nnetwork: {encapsulation: always}\n", "flannel.1", 1450, "containerd-shim-muster-v2 muster-proxier"},
 		{"to host-gw", "\nnetwork: {backend: host-gw}\n", "vec0", 1500, "containerd-shim-muster-v2 muster-proxier"},
 	} {
-		u.edit(t, line+"hosts:\n", c.line+"hosts:\n")
 		ok := t.Run(c.name, func(t *testing.T) {
+			u.edit(t, line+"hosts:\n", c.line+"hosts:\n")
 			u.changeUnderLoad(t, link, c.link)
+			line, link = c.line, c.link
 			u.services(t)
 			u.routesReturn(t, c.link)
 			if left := u.on(t, "w-1", "nft list tables"); !strings.Contains(c.line, "kube-proxy") && strings.Contains(left, "kube-proxy") {
@@ -58,7 +57,6 @@ func TestChoices(t *testing.T) {
 		if !ok {
 			t.FailNow()
 		}
-		line, link = c.line, c.link
 	}
 }
 
@@ -120,13 +118,7 @@ func (u *user) routesReturn(t *testing.T, link string) {
 }
 
 func (u *user) rebootWorkers(t *testing.T) {
-	var both errgroup.Group
-	for _, machine := range []string{"w-1", "w-2"} {
-		both.Go(func() error { return u.lab.Reboot(t.Context(), machine) })
-	}
-	if err := both.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	onEach(t, []string{"w-1", "w-2"}, u.lab.Reboot)
 	u.runsAgain(t, 3*time.Minute)
 	// The pods that replace those from before may both be on the host that was back first.
 	u.kubectl(t, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=5m")
