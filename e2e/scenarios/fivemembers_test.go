@@ -7,6 +7,7 @@ package scenarios
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/lab"
@@ -52,6 +53,7 @@ func TestFiveMembers(t *testing.T) {
 			}
 			u.survives(t)
 		}},
+		{"a member that hangs is restarted", func(t *testing.T) { u.hungMember(t, "cp-3") }},
 		{"two members leave", func(t *testing.T) {
 			u.outage(t, writers, func() error { t.Log(u.muster(t, "remove", "cp-4", "cp-5", "--yes")); return nil })
 			u.unlist(t, "cp-4", "cp-5")
@@ -65,4 +67,24 @@ func TestFiveMembers(t *testing.T) {
 			t.FailNow()
 		}
 	}
+}
+
+// hungMember freezes etcd on a host that is not a node, after shortening the timeout of its watchdog.
+func (u *user) hungMember(t *testing.T, machine string) {
+	const property = "systemctl show --value etcd -p "
+	if got := u.on(t, machine, property+"WatchdogUSec"); got != "10min" {
+		t.Errorf("the watchdog's timeout is %s", got)
+	}
+	const dropIn = "/run/systemd/system/etcd.service.d"
+	u.on(t, machine, writeFile(dropIn+"/test.conf", "[Service]\nEnvironment=MUSTER_ETCD_WATCHDOG=15s"))
+	pid := u.on(t, machine, "systemctl daemon-reload && systemctl restart etcd && "+property+"MainPID")
+	if got := u.on(t, machine, "sleep 20; "+property+"MainPID"); got != pid {
+		t.Fatalf("a member that works was restarted: process %s, and then %s", pid, got)
+	}
+	u.on(t, machine, "rm -r "+dropIn+" && kill -STOP "+pid)
+	eventually(t, 15*time.Second, "a new process", func() error {
+		_, err := u.lab.Run(t.Context(), machine, "! kill -0 "+pid+" && systemctl is-active etcd")
+		return err
+	})
+	u.on(t, machine, "systemctl daemon-reload && systemctl restart etcd")
 }

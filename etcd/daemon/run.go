@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -195,13 +196,18 @@ func (c *command) reports(cmd *cobra.Command) *cobra.Command {
 // progress reports the member's state to systemd, and logs each change. It ignores errors, as the
 // program also runs without systemd.
 type progress struct {
-	log  io.Writer
+	log     io.Writer
+	onReady func() // optional
+
 	lock sync.Mutex
 	last string
 }
 
 func (p *progress) Ready() {
 	notify(daemon.SdNotifyReady)
+	if p.onReady != nil {
+		p.onReady()
+	}
 	p.Status("serves, with a vote")
 }
 
@@ -220,5 +226,9 @@ func notify(state string) { _, _ = daemon.SdNotify(false, state) }
 
 func (c *command) serve(ctx context.Context, conf etcd.Config, _ string) error {
 	context.AfterFunc(ctx, func() { notify(daemon.SdNotifyStopping) })
-	return member.Serve(ctx, conf, &progress{log: c.log})
+	p := &progress{log: c.log}
+	if timeout, err := time.ParseDuration(os.Getenv(watchdogVariable)); err == nil && timeout > 0 {
+		p.onReady = sync.OnceFunc(func() { go feedWatchdog(ctx, &http.Transport{}, timeout, notify) })
+	}
+	return member.Serve(ctx, conf, p)
 }

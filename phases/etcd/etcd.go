@@ -163,7 +163,7 @@ func member(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	unit, err := phases.File(phases.Unit(templates.EtcdService), templates.EtcdUnit{})
+	unit, err := phases.File(phases.Unit(templates.EtcdService), templates.EtcdUnit{Watchdog: !h.IsNode()})
 	if err != nil {
 		return nil, err
 	}
