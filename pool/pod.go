@@ -36,7 +36,7 @@ func (p *Pool) StartPeer(ctx context.Context, name string) (diagnose.Pod, error)
 }
 
 // CreatePod has a control plane create a node's test pod in the API. It exists until EndPod of the control plane, or until
-// that connection ends.
+// that connection ends. A distant deadline of ctx gives the pod more time to start.
 func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, node string) (diagnose.Pod, error) {
 	pause, err := p.Bundle.Lookup("pause")
 	if err != nil {
@@ -47,7 +47,12 @@ func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, n
 		return diagnose.Pod{}, err
 	}
 	defer release()
-	return protocol.Call[diagnose.Pod](ctx, c.session, protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref})
+	request := protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref}
+	if deadline, ok := ctx.Deadline(); ok {
+		const reportTime = 30 * time.Second // for reading the pod's log, or the reason why it does not start
+		request.Patience = time.Until(deadline).Round(reportTime) - reportTime
+	}
+	return protocol.Call[diagnose.Pod](ctx, c.session, request)
 }
 
 // EnterPod is StartPod with the result of CreatePod.

@@ -121,6 +121,7 @@ type Request struct {
 	Ranges      []inventory.AddressRange `json:",omitempty"`
 	Count       int                      `json:",omitempty"` // of test pods
 	Reserved    connectivity.Reservation `json:",omitempty"`
+	Patience    time.Duration            `json:",omitempty"` // of OpPodCreate
 	// Peer limits OpPod to the pod's network.
 	Peer bool             `json:",omitempty"`
 	As   host.Credentials `json:",omitzero"`

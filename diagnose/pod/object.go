@@ -44,11 +44,16 @@ var podsPath = kube.In(kube.Pods, kube.System)
 // Object is a test pod in the API. A control plane creates it, and its node calls Enter.
 type Object struct {
 	client
+	// Patience is how long Create waits for the pod while its kubelet reports no failure. It waits for at least a minute.
+	Patience time.Duration
+
 	name string
 }
 
 // NewObject returns one that is not created yet.
-func NewObject(h *host.Host, as host.Credentials) *Object { return &Object{client{h, as}, NewName()} }
+func NewObject(h *host.Host, as host.Credentials) *Object {
+	return &Object{client: client{h, as}, name: NewName()}
+}
 
 // Create starts the pod with an image that the node has, and returns its addresses or why it has none.
 // An error is one of the API.
@@ -128,7 +133,8 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 }
 
 func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) {
-	limited, cancel := context.WithTimeout(ctx, objectTime)
+	patience := max(o.Patience, objectTime)
+	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	waitsFor := ""
 	// The pause is fixed. That of package poll grows with the load, which the start of the pod itself causes.
@@ -144,7 +150,7 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 		}
 	}
 	if report.UID == "" && report.Finding == nil {
-		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", objectTime, waitsFor)))
+		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", patience, waitsFor)))
 	} else if f := report.Finding; f != nil && f.Fault == "pod-sandbox" {
 		f.Evidence = slices.Collect(strings.Lines(o.lastWarning(ctx)))
 	}

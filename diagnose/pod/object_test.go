@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/muster-project/muster/diagnose/pod"
 	"github.com/muster-project/muster/host"
@@ -58,6 +59,31 @@ func TestObject(t *testing.T) {
 			}
 			if err != nil || !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)
+			}
+		})
+	}
+}
+
+// slowAPI has a pod that starts late, and no warnings.
+type slowAPI struct{ runsFrom time.Time }
+
+func (a slowAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+	switch {
+	case strings.Contains(c.Path, "/events"):
+		return []byte("{}"), nil
+	case time.Now().Before(a.runsFrom):
+		return podAPI{status: `{"phase": "Pending"}`}.Call(ctx, as, c)
+	}
+	return podAPI{status: `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`}.Call(ctx, as, c)
+}
+
+func TestPatience(t *testing.T) {
+	for patience, starts := range map[time.Duration]bool{0: false, 3 * time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			object := pod.NewObject(&host.Host{API: slowAPI{time.Now().Add(2 * time.Minute)}}, host.Credentials{})
+			object.Patience = patience
+			if p, err := object.Create(t.Context(), "w-1", "pause"); err != nil || (p.Finding == nil) != starts {
+				t.Errorf("with %s: got %+v, %v", patience, p.Finding, err)
 			}
 		})
 	}

@@ -150,9 +150,12 @@ func (n *network) end(ctx context.Context, others ...string) error {
 // connection ends.
 const endTime = 30 * time.Second
 
+// startTime is how long a node may take for its test pod. The pod requests no CPU time, so a busy node needs minutes.
+const startTime = 3 * query.PodTimeout
+
 // StartPod starts the test pod of a node.
 func (n *network) StartPod(ctx context.Context, node string) connectivity.Pod {
-	ctx, cancel := context.WithTimeoutCause(ctx, query.PodTimeout, fmt.Errorf("no answer within %s", query.PodTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTime, fmt.Errorf("no answer within %s", startTime))
 	defer cancel()
 	pod, err := n.created.Start(ctx, n.cluster, n.hosts, node, n.reservation())
 	if err != nil {
