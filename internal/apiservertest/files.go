@@ -71,7 +71,7 @@ func (s *Server) writeKeys() error {
 	if err != nil {
 		return err
 	}
-	for name, request := range map[string]pki.Request{"server": pki.EtcdPeer("test"), "admin": pki.SuperAdmin()} {
+	for name, request := range map[string]pki.Request{"server": pki.EtcdPeer("kubernetes"), "admin": pki.SuperAdmin()} {
 		key, err := pki.NewKey()
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,7 +31,10 @@ type Server struct {
 	As  host.Credentials // of a member of system:masters
 
 	dir       string
-	processes []*exec.Cmd
+	port      uint16 // of the API server
+	etcdURL   string
+	processes []*exec.Cmd // etcd first
+	running   sync.WaitGroup
 }
 
 // Main starts the server, runs the tests of a package, and returns their exit code.
@@ -57,12 +61,18 @@ func (s *Server) start() (err error) {
 	if err := errors.Join(s.extractPrograms(), s.writeKeys(), s.Refuse(pki.Revoked{}), s.writeConfigs(etcdURL, peerURL)); err != nil {
 		return err
 	}
+	s.port, s.etcdURL = api.Port(), etcdURL
+	return s.run()
+}
+
+// run starts the programs, and waits until they work.
+func (s *Server) run() error {
 	ctx, fail := context.WithCancelCause(context.Background())
 	defer fail(nil)
 	s.spawn(fail, "muster-etcd", "serve", "--config=etcd.yaml")
-	s.spawn(fail, "kube-apiserver", "--bind-address=127.0.0.1", fmt.Sprint("--secure-port=", api.Port()),
+	s.spawn(fail, "kube-apiserver", "--bind-address=127.0.0.1", fmt.Sprint("--secure-port=", s.port),
 		"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16",
-		"--etcd-servers="+etcdURL, "--etcd-cafile=ca.crt", "--etcd-certfile=admin.crt", "--etcd-keyfile=admin.key",
+		"--etcd-servers="+s.etcdURL, "--etcd-cafile=ca.crt", "--etcd-certfile=admin.crt", "--etcd-keyfile=admin.key",
 		"--client-ca-file=ca.crt", "--tls-cert-file=server.crt", "--tls-private-key-file=server.key",
 		"--service-account-key-file=server.crt", "--service-account-signing-key-file=server.key", "--service-account-issuer=https://kubernetes.default.svc",
 		"--authorization-config=authorization.yaml", "--enable-admission-plugins=NodeRestriction", "--allow-privileged")
@@ -92,7 +102,7 @@ func (s *Server) spawn(fail func(error), program string, args ...string) {
 		return
 	}
 	s.processes = append(s.processes, cmd)
-	go func() { fail(errors.Join(cmd.Wait(), s.withLog(program, "has ended"))) }()
+	s.running.Go(func() { fail(errors.Join(cmd.Wait(), s.withLog(program, "has ended"))) })
 }
 
 // await waits until a path can be read, which shows that a program works.
@@ -114,19 +124,28 @@ func (s *Server) withLog(program, fault string) error {
 	return fmt.Errorf("%s %s; its log ends with:\n%s", program, fault, log[max(0, len(log)-3000):])
 }
 
-func (s *Server) stop() {
+func (s *Server) kill() {
 	for _, cmd := range s.processes {
 		_ = cmd.Process.Kill() // it may have ended
 	}
+	s.running.Wait()
+	s.processes = nil
+}
+
+func (s *Server) stop() {
+	s.kill()
 	os.RemoveAll(s.dir)
 }
+
+// Kubeconfig returns the path of a file with the credentials of As.
+func (s *Server) Kubeconfig() string { return s.path("kubeconfig") }
 
 // Kubectl runs the bundle's kubectl, which must succeed, and returns its output.
 func (s *Server) Kubectl(t testing.TB, input string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(s.path("kubectl"), args...)
 	var stderr strings.Builder
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + s.path("kubeconfig")}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + s.Kubeconfig()}
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -137,5 +156,5 @@ func (s *Server) Kubectl(t testing.TB, input string, args ...string) string {
 
 // Helm returns the path of the bundle's helm, and the argument with which it reaches the server.
 func (s *Server) Helm() (program, kubeconfig string) {
-	return s.path("helm"), "--kubeconfig=" + s.path("kubeconfig")
+	return s.path("helm"), "--kubeconfig=" + s.Kubeconfig()
 }
