@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/muster-project/muster/e2e/outage"
 	"github.com/muster-project/muster/lab"
 )
@@ -25,12 +27,12 @@ const vip = "10.77.0.9"
 
 // TestControlPlanes takes each of three control planes away in every way that a lab
 // can, while clients write to the API: on a node through its local address and through
-// the Service, and outside of the cluster through the virtual address.
+// the Service, and outside of the cluster through the virtual address. Then it takes all three away.
 //
 //verify:cores 2
 func TestControlPlanes(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-planes", Machines: lab.Standard(3, 1, 0, 2048)})
-	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1"}
+	u := newUser(t, lab.Spec{Name: "e2e-planes", Machines: lab.Standard(3, 2, 0, 2048)})
+	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	u.edit(t, "\napi:\n", "\napi:\n  vip: "+vip+"\n")
 	t.Log(u.muster(t, "init"))
 	u.allReady(t, all...)
@@ -61,18 +63,59 @@ func TestControlPlanes(t *testing.T) {
 			})
 		}
 	}
+	u.muster(t, "sample")
+	u.allAway(t, planes)
+	t.Run("all control planes lose power", func(t *testing.T) { u.powerCut(t, planes) })
 	u.confirmed(t, writers)
 	t.Run("all lose power", func(t *testing.T) {
-		for _, does := range []func(context.Context, string) error{u.lab.Kill, u.lab.Start} {
-			for _, m := range all {
-				if err := does(t.Context(), m); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-		u.survives(t)
+		u.powerCut(t, all)
 		u.allReady(t, all...)
 	})
+}
+
+// allAway takes all control planes away at once, which must cost the pods nothing.
+func (u *user) allAway(t *testing.T, planes []string) {
+	systemctl := func(command string) func(context.Context, string) error {
+		return func(ctx context.Context, m string) error {
+			_, err := u.lab.Run(ctx, m, "systemctl "+command)
+			return err
+		}
+	}
+	for _, fault := range []struct {
+		name          string
+		length        time.Duration
+		begin, repair func(context.Context, string) error
+	}{
+		{"all members of etcd stall", 25 * time.Second, systemctl("freeze etcd"), systemctl("thaw etcd")},
+		{"all control planes are cut off", *outageLength, u.lab.Cut, u.lab.Mend},
+	} {
+		t.Run(fault.name, func(t *testing.T) {
+			u.ridesOut(t, func() {
+				onEach(t, planes, fault.begin)
+				time.Sleep(fault.length)
+				onEach(t, planes, fault.repair)
+			})
+			for _, m := range planes {
+				u.restartedNothing(t, m)
+			}
+		})
+	}
+}
+
+func (u *user) powerCut(t *testing.T, machines []string) {
+	onEach(t, machines, u.lab.Kill)
+	onEach(t, machines, u.lab.Start)
+	u.survives(t)
+}
+
+// onEach does something to all machines at the same time.
+func onEach(t *testing.T, machines []string, do func(context.Context, string) error) {
+	t.Helper()
+	var all errgroup.Group
+	for _, m := range machines {
+		all.Go(func() error { return do(t.Context(), m) })
+	}
+	must(t, all.Wait())
 }
 
 // file returns the inventory.

@@ -94,6 +94,7 @@ func newUser(t *testing.T, spec lab.Spec) *user {
 			t.Errorf("take the lab down: %v", err)
 		}
 	})
+	loadCores(t)
 	u := userIn(dir)
 	u.lab, u.hosts, u.env = l, l, append(u.env, "MUSTER_SUDO_PASSWORD="+lab.SudoPassword)
 	data, err := os.ReadFile(l.Inventory())

@@ -38,15 +38,19 @@ func TestPressure(t *testing.T) {
 			time.Sleep(*outageLength) // the length of the fault
 			u.on(t, "cp-1", "systemctl thaw etcd")
 		})
-		if log := u.on(t, "cp-1", "journalctl -u muster-reconciler"); strings.Contains(log, "which hangs") {
-			t.Errorf("a service was restarted for the lack of etcd:\n%s", log)
-		}
+		u.restartedNothing(t, "cp-1")
 	})
 	t.Run("a dead worker is lost at once", u.deadWorkerIsLost)
 	t.Run("what hangs is restarted", u.hungServices)
 }
 
-var outageLength = flag.Duration("outage", 80*time.Second, "how long TestPressure takes the control plane away")
+var outageLength = flag.Duration("outage", 80*time.Second, "how long TestPressure and TestControlPlanes take the control planes away")
+
+func (u *user) restartedNothing(t *testing.T, machine string) {
+	if log := u.on(t, machine, "journalctl -u muster-reconciler"); strings.Contains(log, "which hangs") {
+		t.Errorf("%s has restarted a service that only lacked etcd:\n%s", machine, log)
+	}
+}
 
 func (u *user) podsAreLimited(t *testing.T) {
 	got := u.on(t, "cp-1", "cd /sys/fs/cgroup; cat system.slice/memory.min system.slice/memory.low kubepods.slice/memory.max")

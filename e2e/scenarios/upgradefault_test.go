@@ -122,7 +122,9 @@ func TestUpgradeInterrupted(t *testing.T) {
 	})
 	t.Run("back by a minor version", func(t *testing.T) {
 		u.workloads(t)
-		u.undisturbed(t, u.clients(t), "rollback", "--yes")
+		writers := u.clients(t)
+		u.undisturbed(t, writers, "rollback", "--yes")
+		u.confirmed(t, writers)
 		u.runs(t, before)
 	})
 }

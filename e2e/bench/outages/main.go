@@ -25,6 +25,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags.SetOutput(errOut)
 	rounds := flags.Int("rounds", 3, "how often each fault happens; a round takes a quarter of an hour")
 	only := flags.String("only", "", "measure only the faults whose name contains this `text`")
+	settings := flags.String("settings", "", "a `line` for muster's inventory, such as \"network: {proxy: kube-proxy}\"")
 	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
 	name := flags.String("lab", "outages", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
@@ -46,6 +47,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	c, err := labcluster.Up(ctx, lab.Spec{Name: *name, Machines: machines()}, errOut, "--group", "core,test,peer")
 	defer func() { err = errors.Join(err, c.Down(ctx)) }()
 	if err != nil {
+		return err
+	}
+	if err := c.Configure(*settings, ""); err != nil {
 		return err
 	}
 	if err := measure(ctx, c, rows, *rounds); err != nil {
