@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/sysctl"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -59,6 +60,9 @@ func (a *Agent) restore(ctx context.Context, b Before) error {
 	case step.TouchMoved:
 		return a.moveBack(b)
 	case step.TouchSysctl:
+		if sysctl.Unused(b.Name, b.Value) {
+			return nil // its counterpart has an entry
+		}
 		path := a.Host.Path(step.SysctlPath(b.Name))
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return nil // its kernel module or device was removed

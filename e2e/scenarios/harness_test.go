@@ -296,7 +296,7 @@ awk '{print $5}' /proc/self/mountinfo | grep -v '^/run/user/' | sort
 units list-unit-files | awk '{print $1, $2}' | grep -v '^session-' | sort
 # NetworkManager's helpers start on demand: its dispatcher ends when idle, wait-online stays active.
 units list-units --plain --type=service,slice,scope --state=active,failed,activating | awk '{print $1}' | grep -v -e session -e user@ -e user-runtime -e systemd- -e 'user-[0-9]' -e NetworkManager- | sort
-sysctl -a 2>/dev/null | grep -E '^(net.ipv4.(ip_forward|vs)|net.bridge|vm.overcommit_memory|vm.panic_on_oom|kernel.panic|fs.inotify|kernel.keys|net.ipv4.conf.(all|default).(rp_filter|route_localnet|arp)|net.ipv6.conf.(all|default|vec0).(forwarding|accept_ra) )' | grep -v sync_qlen_max
+sysctl -a 2>/dev/null | grep -E '^(net.ipv4.(ip_forward|vs)|net.bridge|vm.dirty_(bytes|ratio)|vm.overcommit_memory|vm.panic_on_oom|kernel.panic|fs.inotify|kernel.keys|net.ipv4.conf.(all|default).(rp_filter|route_localnet|arp)|net.ipv6.conf.(all|default|vec0).(forwarding|accept_ra) )' | grep -v sync_qlen_max
 getent passwd; getent group
 ip netns list
 # systemd 247 creates the groups of active units when it first needs a controller. The units are compared above.

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	settings = `sysctl: {vm.max_map_count: 300000}
+	settings = `sysctl: {vm.max_map_count: 300000, vm.dirty_bytes: 100000000}
 featureGates: {ContainerStopSignals: true}
 kubelet: {maxPods: 99, allowedUnsafeSysctls: [net.core.somaxconn]}
 scheduler:

@@ -37,6 +37,24 @@ func TestSysctlsRestore(t *testing.T) {
 	}
 }
 
+// The kernel shows 0 for the one of two parameters that does not apply, and refuses that value.
+func TestSysctlsRestoreCounterpart(t *testing.T) {
+	const limit, ratio = "/proc/sys/vm/dirty_bytes", "/proc/sys/vm/dirty_ratio"
+	w := steptest.New(t)
+	w.Write(limit, 0o644, "0\n")
+	w.Write(ratio, 0o644, "30\n")
+	if err := (step.Sysctls{Values: map[string]string{"vm.dirty_bytes": "100000"}}).Do(t.Context(), w.Host); err != nil {
+		t.Fatal(err)
+	}
+	w.Write(ratio, 0o644, "0\n")
+	if err := (step.Sysctls{}).Do(t.Context(), w.Host); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.Read(limit) + " " + w.Read(ratio); got != "100000 30" {
+		t.Errorf("the files have %q, want only the ratio restored", got)
+	}
+}
+
 // The error has the cause alone, without the command line and the rest of the log.
 func TestAcceptedErrors(t *testing.T) {
 	const failed = `kubelet --x: exit 1: I1 "Effective KubeletConfiguration"

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/sysctl"
 )
 
 // Sysctls sets the kernel parameters of the inventory file until the next reboot, and restores those that were removed
@@ -25,9 +26,13 @@ type Sysctls struct {
 var _ = declare[Sysctls]("sysctls", inverted)
 
 func (s Sysctls) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	values, err := readFormer(h) // which Do restores
+	former, err := readFormer(h)
 	if err != nil {
 		return nil, err
+	}
+	values := map[string]string{}
+	for _, back := range s.removed(former) {
+		values[back.Key] = back.Value
 	}
 	maps.Copy(values, s.Values)
 	var steps List
@@ -42,7 +47,25 @@ func (s Sysctls) changes(ctx context.Context, h *host.Host) ([]change, error) {
 	return append(all, note...), err
 }
 
+// formerSysctls has the former value of each key, or KEY=VALUE of its counterpart if that applied.
 const formerSysctls = "/var/lib/muster/sysctls.json"
+
+// removed returns the steps that restore the parameters which are not wanted any more.
+func (s Sysctls) removed(former map[string]string) []Sysctl {
+	var all []Sysctl
+	for _, key := range slices.Sorted(maps.Keys(former)) {
+		if _, wanted := s.Values[key]; wanted {
+			continue
+		}
+		other := sysctl.Counterpart(key)
+		if value, ok := strings.CutPrefix(former[key], other+"="); ok && other != "" {
+			all = append(all, Sysctl{Key: other, Value: value})
+		} else if !sysctl.Unused(key, former[key]) { // earlier releases have not saved the counterpart, which a reboot restores
+			all = append(all, Sysctl{Key: key, Value: former[key]})
+		}
+	}
+	return all
+}
 
 func (s Sysctls) String() string {
 	if len(s.Values) == 0 {
@@ -86,24 +109,24 @@ func (s Sysctls) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
-	for key, value := range former {
-		if _, wanted := s.Values[key]; wanted {
-			continue
+	for _, back := range s.removed(former) {
+		if err := back.Do(ctx, h); err != nil && !errors.Is(err, fs.ErrNotExist) { // its module is not loaded any more
+			return fmt.Errorf("restore kernel parameter %s: %w", back.Key, err)
 		}
-		if err := (Sysctl{Key: key, Value: value}).Do(ctx, h); err != nil && !errors.Is(err, fs.ErrNotExist) { // its module is not loaded any more
-			return fmt.Errorf("restore kernel parameter %s: %w", key, err)
-		}
-		delete(former, key)
 	}
+	maps.DeleteFunc(former, func(key, _ string) bool { return !slices.Contains(s.keys(), key) })
 	for key := range s.Values {
 		if _, known := former[key]; known {
 			continue
 		}
-		value, err := os.ReadFile(h.Path(SysctlPath(key)))
+		current, err := currentSysctl(h, key)
 		if err != nil {
 			return err
 		}
-		former[key] = strings.TrimSpace(string(value))
+		former[key] = current.Value
+		if current.Key != key {
+			former[key] = current.Key + "=" + current.Value
+		}
 	}
 	text, err := json.Marshal(former)
 	if err != nil {

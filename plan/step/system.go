@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/sysctl"
 )
 
 // Sysctl changes a kernel parameter until the next reboot. A separate File step writes
@@ -29,15 +30,33 @@ func (s Sysctl) changes(ctx context.Context, h *host.Host) ([]change, error) {
 	if done, err := s.Done(ctx, h); done || err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(h.Path(SysctlPath(s.Key)))
-	back := Sysctl{Key: s.Key, Value: strings.Join(strings.Fields(string(text)), " "), Optional: true}
-	return []change{{Target{TargetSysctl, s.Key}, back, s, s.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
+	back, err := currentSysctl(h, s.Key)
+	return []change{{Target{TargetSysctl, s.Key}, back, s, back.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
+}
+
+// currentSysctl returns the step that restores the present state of a parameter, which may be one for its counterpart.
+func currentSysctl(h *host.Host, key string) (Sysctl, error) {
+	read := func(key string) (Sysctl, error) {
+		text, err := os.ReadFile(h.Path(SysctlPath(key)))
+		return Sysctl{Key: key, Value: strings.Join(strings.Fields(string(text)), " "), Optional: true}, err
+	}
+	current, err := read(key)
+	if sysctl.Unused(key, current.Value) {
+		return read(sysctl.Counterpart(key))
+	}
+	return current, err
 }
 
 func (s Sysctl) String() string { return fmt.Sprintf("sysctl %s=%s", s.Key, s.Value) }
 
-// Touches returns the key.
-func (s Sysctl) Touches() []Touch { return []Touch{{Kind: TouchSysctl, Name: s.Key}} }
+// Touches returns the key, and the one that the kernel changes with it.
+func (s Sysctl) Touches() []Touch {
+	all := []Touch{{Kind: TouchSysctl, Name: s.Key}}
+	if other := sysctl.Counterpart(s.Key); other != "" {
+		all = append(all, Touch{Kind: TouchSysctl, Name: other})
+	}
+	return all
+}
 
 // SysctlPath returns the file below /proc/sys of a dotted key.
 func SysctlPath(key string) string { return "/proc/sys/" + strings.ReplaceAll(key, ".", "/") }
