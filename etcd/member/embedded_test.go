@@ -21,3 +21,13 @@ func TestOnlySlowRequestsAreLogged(t *testing.T) {
 		t.Errorf("requests are logged from %s on, want %s", got, embed.DefaultWarningUnaryRequestDuration)
 	}
 }
+
+func TestDefaultsThatDifferFromUpstream(t *testing.T) {
+	cfg, err := embedded(etcd.Config{}, beginning{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if checks := cfg.ServerFeatureGate.Enabled("CompactHashCheck"); !checks || cfg.EnableGRPCGateway {
+		t.Errorf("CompactHashCheck is %t, and the gRPC gateway %t", checks, cfg.EnableGRPCGateway)
+	}
+}
