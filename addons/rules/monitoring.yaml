@@ -1,4 +1,4 @@
-# Rules of the add-on monitoring. `next` is the command to run on the operator's machine.
+# Rules of the add-on monitoring. `next` is the command to run on the operator's machine, and `runbook` shows what to do.
 # docs/monitoring.md has a table of the alerts, and bundle/modules/prometheus tests for each.
 groups:
 - name: monitoring
@@ -10,6 +10,7 @@ groups:
     annotations:
       summary: Monitoring works.
       next: muster status
+      runbook: muster help monitoring the-watchdog-is-silent
   - alert: TargetDown
     expr: up{job!~"etcd|apiserver|kubelet|containers|proxier"} == 0
     for: 5m
@@ -17,6 +18,7 @@ groups:
     annotations:
       summary: "{{ $labels.job }} on {{ $labels.instance }} serves no metrics."
       next: muster status
+      runbook: muster help monitoring a-target-serves-no-metrics
   - alert: NotificationsFail
     expr: rate(alertmanager_notifications_failed_total[5m]) > 0
     for: 10m
@@ -24,6 +26,7 @@ groups:
     annotations:
       summary: "Alerts cannot be sent by {{ $labels.integration }}."
       next: kubectl -n kube-system logs deployment/monitoring -c alertmanager
+      runbook: muster help monitoring alerts-are-not-delivered
 
 - name: etcd
   rules:
@@ -50,6 +53,7 @@ groups:
     annotations:
       summary: "The disk of etcd on {{ $labels.instance }} needs {{ $value | humanizeDuration }} for a write."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help monitoring the-etcd-disk-is-slow
   - alert: EtcdDatabaseLarge
     expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.75
     for: 10m
@@ -94,6 +98,7 @@ groups:
     annotations:
       summary: "Requests are refused, as the webhook {{ $labels.name }} does not answer."
       next: muster diagnose stuck
+      runbook: muster help troubleshooting-stuck webhook-unavailable
   - alert: ControllersIdle
     expr: >-
       count(kube_deployment_status_observed_generation < kube_deployment_metadata_generation
@@ -103,6 +108,7 @@ groups:
     annotations:
       summary: "kube-controller-manager does not act on changed Deployments."
       next: muster status
+      runbook: muster help troubleshooting program-idle
   - alert: SchedulerIdle
     expr: count(kube_pod_info{node=""} and kube_pod_info offset 3m unless on (uid) kube_pod_status_unschedulable)
     for: 1m
@@ -110,6 +116,7 @@ groups:
     annotations:
       summary: "No scheduler acts on new pods."
       next: muster status
+      runbook: muster help troubleshooting program-idle
 
 - name: nodes
   rules:
@@ -144,6 +151,7 @@ groups:
     annotations:
       summary: "The service proxy of {{ $labels.instance }} does not answer: Services may not follow changes there."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help monitoring the-service-proxy-fails
   - alert: ProxierErrors
     expr: sum by (instance) (increase(muster_proxier_errors_total[10m])) > 0
     for: 10m
@@ -151,6 +159,7 @@ groups:
     annotations:
       summary: "The kernel of {{ $labels.instance }} refuses changes of muster-proxier."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help monitoring the-service-proxy-fails
   - alert: ReconcilerErrors
     expr: muster_reconciler_errors > 0 or time() - muster_reconciler_checked_timestamp_seconds > 120
     for: 3m
@@ -158,6 +167,7 @@ groups:
     annotations:
       summary: "muster-reconciler cannot repair the pod network of {{ $labels.instance }}."
       next: "muster status {{ $labels.instance }}"
+      runbook: muster help monitoring the-pod-network-is-not-repaired
   - alert: StrayPods
     expr: muster_reconciler_stray_pods > 0
     for: 3m
@@ -165,6 +175,7 @@ groups:
     annotations:
       summary: "Pods of {{ $labels.instance }} have addresses outside its subnet, and cannot be reached."
       next: "muster apply {{ $labels.instance }}"
+      runbook: muster help troubleshooting pods-stray
   - alert: DiskFull
     expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.15 or node_filesystem_files_free / node_filesystem_files < 0.05
     for: 5m
@@ -180,6 +191,7 @@ groups:
     annotations:
       summary: "Of the volume {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }}, {{ $value | humanizePercentage }} are free."
       next: "kubectl -n {{ $labels.namespace }} describe pvc {{ $labels.persistentvolumeclaim }}"
+      runbook: muster help monitoring a-volume-is-full
   - alert: MemoryFull
     expr: node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes < 0.05
     for: 10m
@@ -187,6 +199,7 @@ groups:
     annotations:
       summary: "Of the memory of {{ $labels.instance }}, {{ $value | humanizePercentage }} are available."
       next: "kubectl describe node {{ $labels.instance }}"
+      runbook: muster help monitoring a-node-is-out-of-memory
 
 - name: certificates
   rules:
@@ -200,7 +213,7 @@ groups:
     annotations:
       summary: "{{ $labels.path }} on {{ $labels.instance }} was not renewed."
       next: "muster certs status {{ $labels.instance }}"
-      runbook: muster help emergencies certificates
+      runbook: muster help certificates a-host-does-not-renew-its-certificates
   - alert: KubeletCertificateExpires
     expr: increase(kubelet_certificate_manager_client_expiration_renew_errors[6h]) > 0 or increase(kubelet_server_expiration_renew_errors[6h]) > 0
     for: 6h
@@ -208,7 +221,7 @@ groups:
     annotations:
       summary: "The kubelet of {{ $labels.instance }} cannot renew its certificate."
       next: "muster certs status {{ $labels.instance }}"
-      runbook: muster help emergencies certificates
+      runbook: muster help troubleshooting certificates-end
   # A CA has to be valid for as long as what it signs.
   - alert: CAExpires
     expr: muster_certificate_not_after_timestamp_seconds{ca="true"} - time() < 365 * 86400
@@ -225,7 +238,7 @@ groups:
     annotations:
       summary: "muster-renew cannot renew certificates of {{ $labels.instance }}."
       next: "muster certs status {{ $labels.instance }}"
-      runbook: muster help emergencies certificates
+      runbook: muster help certificates a-host-does-not-renew-its-certificates
 
 - name: cert-manager
   rules:
@@ -236,6 +249,7 @@ groups:
     annotations:
       summary: "The Certificate {{ $labels.namespace }}/{{ $labels.name }} was not issued, or has expired."
       next: "kubectl -n {{ $labels.namespace }} describe certificate {{ $labels.name }}"
+      runbook: muster help monitoring cert-manager-does-not-issue-a-certificate
   # A Certificate stays ready until it expires. One that was never issued has 0 as both times.
   - alert: CertManagerNotRenewed
     expr: >-
@@ -246,6 +260,7 @@ groups:
     annotations:
       summary: "The Certificate {{ $labels.namespace }}/{{ $labels.name }} was not renewed, and expires in {{ $value | humanizeDuration }}."
       next: "kubectl -n {{ $labels.namespace }} describe certificate {{ $labels.name }}"
+      runbook: muster help monitoring cert-manager-does-not-issue-a-certificate
 
 - name: backups
   rules:
@@ -256,7 +271,7 @@ groups:
     annotations:
       summary: "The latest backup of {{ $labels.instance }} cannot be restored, or was not created."
       next: muster backup list
-      runbook: muster help backup-and-restore
+      runbook: muster help backup-and-restore a-backup-fails
   - alert: BackupOld
     expr: time() - max(muster_backup_timestamp_seconds) > 2 * scalar(muster_backup_interval_seconds)
     for: 15m
@@ -264,7 +279,7 @@ groups:
     annotations:
       summary: "The newest backup that can be restored is {{ $value | humanizeDuration }} old."
       next: muster backup create
-      runbook: muster help backup-and-restore
+      runbook: muster help backup-and-restore a-backup-fails
   - alert: BackupMissing
     expr: absent(muster_backup_timestamp_seconds)
     for: 1h
@@ -272,7 +287,7 @@ groups:
     annotations:
       summary: No control plane has a backup that can be restored.
       next: muster backup create
-      runbook: muster help backup-and-restore
+      runbook: muster help backup-and-restore a-backup-fails
   - alert: BackupNotCopied
     expr: muster_backup_copied == 0
     for: 15m
@@ -280,7 +295,7 @@ groups:
     annotations:
       summary: "{{ $labels.target }} lacks backups of {{ $labels.instance }}."
       next: muster status
-      runbook: muster help backup-and-restore
+      runbook: muster help backup-and-restore a-backup-fails
 
 - name: pods
   rules:
@@ -291,6 +306,7 @@ groups:
     annotations:
       summary: "The pod {{ $labels.namespace }}/{{ $labels.pod }} does not start."
       next: "kubectl -n {{ $labels.namespace }} describe pod {{ $labels.pod }}"
+      runbook: muster help monitoring a-pod-does-not-start
   - alert: PodPending
     expr: max by (namespace, pod) (kube_pod_status_phase{phase="Pending"}) == 1
     for: 15m
@@ -298,3 +314,4 @@ groups:
     annotations:
       summary: "The pod {{ $labels.namespace }}/{{ $labels.pod }} waits for a node, a volume or an image."
       next: "kubectl -n {{ $labels.namespace }} describe pod {{ $labels.pod }}"
+      runbook: muster help monitoring a-pod-does-not-start

@@ -31,20 +31,20 @@ func workAlerts() []alert {
 			labels: "severity=critical alarm_type=NOSPACE", summary: "etcd has the alarm NOSPACE: the cluster cannot be changed.", next: "muster status",
 		},
 		{
-			name: "WebhookDown", fires: []string{rejected + `{name="policy",error_type="calling_webhook_error"} 0+1x60`}, silent: []string{rejected + `{name="policy",error_type="no_error"} 0+1x60`},
+			name: "WebhookDown", runbook: "troubleshooting-stuck webhook-unavailable", fires: []string{rejected + `{name="policy",error_type="calling_webhook_error"} 0+1x60`}, silent: []string{rejected + `{name="policy",error_type="no_error"} 0+1x60`},
 			labels: "severity=critical name=policy", summary: "Requests are refused, as the webhook policy does not answer.", next: "muster diagnose stuck",
 		},
 		{
-			name: "ControllersIdle", fires: []string{wanted + "2x60", seen + "1x60"}, silent: []string{wanted + "2+1x60", seen + "1+1x60"},
+			name: "ControllersIdle", runbook: "troubleshooting program-idle", fires: []string{wanted + "2x60", seen + "1x60"}, silent: []string{wanted + "2+1x60", seen + "1+1x60"},
 			labels: "severity=critical", summary: "kube-controller-manager does not act on changed Deployments.", next: "muster status",
 		},
 		{
-			name: "SchedulerIdle", fires: []string{`kube_pod_info{uid="1"} 1x60`},
+			name: "SchedulerIdle", runbook: "troubleshooting program-idle", fires: []string{`kube_pod_info{uid="1"} 1x60`},
 			silent: []string{`kube_pod_info{uid="1"} 1x60`, `kube_pod_status_unschedulable{uid="1"} 1x60`, `kube_pod_info{uid="2",node="w-1"} 1x60`},
 			labels: "severity=critical", summary: "No scheduler acts on new pods.", next: "muster status",
 		},
 		{
-			name: "StrayPods", fires: []string{`muster_reconciler_stray_pods{instance="w-1"} 1x60`}, silent: []string{`muster_reconciler_stray_pods{instance="w-1"} 0x60`},
+			name: "StrayPods", runbook: "troubleshooting pods-stray", fires: []string{`muster_reconciler_stray_pods{instance="w-1"} 1x60`}, silent: []string{`muster_reconciler_stray_pods{instance="w-1"} 0x60`},
 			labels: "severity=critical instance=w-1", summary: "Pods of w-1 have addresses outside its subnet, and cannot be reached.", next: "muster apply w-1",
 		},
 	}
@@ -52,13 +52,13 @@ func workAlerts() []alert {
 
 func alerts() []alert {
 	return []alert{
-		{name: "Watchdog", labels: "severity=none", summary: "Monitoring works.", next: "muster status"},
+		{name: "Watchdog", runbook: "monitoring the-watchdog-is-silent", labels: "severity=none", summary: "Monitoring works.", next: "muster status"},
 		{
-			name: "TargetDown", fires: []string{`up{job="node",instance="w-1"} 0x60`}, silent: []string{`up{job="node",instance="w-1"} 1x60`, `up{job="etcd",instance="cp-1"} 0x60`, `up{job="containers",instance="w-1"} 0x60`},
+			name: "TargetDown", runbook: "monitoring a-target-serves-no-metrics", fires: []string{`up{job="node",instance="w-1"} 0x60`}, silent: []string{`up{job="node",instance="w-1"} 1x60`, `up{job="etcd",instance="cp-1"} 0x60`, `up{job="containers",instance="w-1"} 0x60`},
 			labels: "severity=warning job=node instance=w-1", summary: "node on w-1 serves no metrics.", next: "muster status",
 		},
 		{
-			name: "NotificationsFail", fires: []string{`alertmanager_notifications_failed_total{integration="email"} 0+1x60`}, silent: []string{`alertmanager_notifications_failed_total{integration="email"} 7x60`},
+			name: "NotificationsFail", runbook: "monitoring alerts-are-not-delivered", fires: []string{`alertmanager_notifications_failed_total{integration="email"} 0+1x60`}, silent: []string{`alertmanager_notifications_failed_total{integration="email"} 7x60`},
 			labels: "severity=warning integration=email", summary: "Alerts cannot be sent by email.", next: "kubectl -n kube-system logs deployment/monitoring -c alertmanager",
 		},
 		{
@@ -70,7 +70,7 @@ func alerts() []alert {
 			labels: "severity=critical instance=cp-1", summary: "The etcd member on cp-1 has no leader: the cluster cannot be changed.", next: "muster etcd members",
 		},
 		{
-			name: "EtcdSlowDisk", fires: fsync("0.256", "0.512"), silent: fsync("0.004", "0.008"),
+			name: "EtcdSlowDisk", runbook: "monitoring the-etcd-disk-is-slow", fires: fsync("0.256", "0.512"), silent: fsync("0.004", "0.008"),
 			labels: "severity=warning instance=cp-1", summary: "The disk of etcd on cp-1 needs 509.4ms for a write.", next: "muster status cp-1",
 		},
 		{
@@ -105,20 +105,20 @@ func alerts() []alert {
 			labels: "severity=critical instance=w-1 service=muster-shim", summary: "muster-shim does not run on w-1.", next: "muster status w-1",
 		},
 		{
-			name: "ProxierDown", fires: []string{`up{job="proxier",instance="w-1"} 0x60`}, silent: []string{`up{job="proxier",instance="w-1"} 1x60`},
+			name: "ProxierDown", runbook: "monitoring the-service-proxy-fails", fires: []string{`up{job="proxier",instance="w-1"} 0x60`}, silent: []string{`up{job="proxier",instance="w-1"} 1x60`},
 			labels: "severity=critical job=proxier instance=w-1", summary: "The service proxy of w-1 does not answer: Services may not follow changes there.", next: "muster status w-1",
 		},
 		{
-			name: "ProxierErrors", fires: []string{`muster_proxier_errors_total{instance="w-1",kind="ENOMEM"} 0+1x60`}, silent: []string{`muster_proxier_errors_total{instance="w-1",kind="ENOMEM"} 3x60`},
+			name: "ProxierErrors", runbook: "monitoring the-service-proxy-fails", fires: []string{`muster_proxier_errors_total{instance="w-1",kind="ENOMEM"} 0+1x60`}, silent: []string{`muster_proxier_errors_total{instance="w-1",kind="ENOMEM"} 3x60`},
 			labels: "severity=warning instance=w-1", summary: "The kernel of w-1 refuses changes of muster-proxier.", next: "muster status w-1",
 		},
 		{
-			name: "ReconcilerErrors", fires: []string{`muster_reconciler_errors{instance="w-1"} 1x60`, `muster_reconciler_checked_timestamp_seconds{instance="w-1"} 0+60x60`},
+			name: "ReconcilerErrors", runbook: "monitoring the-pod-network-is-not-repaired", fires: []string{`muster_reconciler_errors{instance="w-1"} 1x60`, `muster_reconciler_checked_timestamp_seconds{instance="w-1"} 0+60x60`},
 			silent: []string{`muster_reconciler_errors{instance="w-1"} 0x60`, `muster_reconciler_checked_timestamp_seconds{instance="w-1"} 0+60x60`},
 			labels: "severity=warning instance=w-1", summary: "muster-reconciler cannot repair the pod network of w-1.", next: "muster status w-1",
 		},
 		{
-			name: "ReconcilerErrors", fires: []string{`muster_reconciler_errors{instance="w-1"} 0x60`, `muster_reconciler_checked_timestamp_seconds{instance="w-1"} 60x60`},
+			name: "ReconcilerErrors", runbook: "monitoring the-pod-network-is-not-repaired", fires: []string{`muster_reconciler_errors{instance="w-1"} 0x60`, `muster_reconciler_checked_timestamp_seconds{instance="w-1"} 60x60`},
 			labels: "severity=warning instance=w-1", summary: "muster-reconciler cannot repair the pod network of w-1.", next: "muster status w-1",
 		},
 		{
@@ -130,20 +130,20 @@ func alerts() []alert {
 			labels: "severity=warning instance=w-1 mountpoint=/", summary: "Of / on w-1, 1% are free. Below 10 % the kubelet ends pods.", next: "muster status w-1",
 		},
 		{
-			name: "VolumeFull", fires: volume(5), silent: volume(15),
+			name: "VolumeFull", runbook: "monitoring a-volume-is-full", fires: volume(5), silent: volume(15),
 			labels: "severity=warning namespace=shop persistentvolumeclaim=orders", summary: "Of the volume shop/orders, 5% are free.", next: "kubectl -n shop describe pvc orders",
 		},
 		{
-			name: "MemoryFull", fires: []string{`node_memory_MemAvailable_bytes{instance="w-1"} 4x60`, `node_memory_MemTotal_bytes{instance="w-1"} 100x60`},
+			name: "MemoryFull", runbook: "monitoring a-node-is-out-of-memory", fires: []string{`node_memory_MemAvailable_bytes{instance="w-1"} 4x60`, `node_memory_MemTotal_bytes{instance="w-1"} 100x60`},
 			silent: []string{`node_memory_MemAvailable_bytes{instance="w-1"} 6x60`, `node_memory_MemTotal_bytes{instance="w-1"} 100x60`},
 			labels: "severity=warning instance=w-1", summary: "Of the memory of w-1, 4% are available.", next: "kubectl describe node w-1",
 		},
 		{
-			name: "CertificateExpires", runbook: "emergencies certificates", fires: certificate("false", "3000"), silent: certificate("false", "10000"),
+			name: "CertificateExpires", runbook: "certificates a-host-does-not-renew-its-certificates", fires: certificate("false", "3000"), silent: certificate("false", "10000"),
 			labels: "severity=critical instance=w-1 ca=false path=/x.crt", summary: "/x.crt on w-1 was not renewed.", next: "muster certs status w-1",
 		},
 		{
-			name: "KubeletCertificateExpires", runbook: "emergencies certificates", at: "15h", fires: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 0+1x900`}, silent: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 2x900`},
+			name: "KubeletCertificateExpires", runbook: "troubleshooting certificates-end", at: "15h", fires: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 0+1x900`}, silent: []string{`kubelet_server_expiration_renew_errors{instance="w-1"} 2x900`},
 			labels: "severity=critical instance=w-1", summary: "The kubelet of w-1 cannot renew its certificate.", next: "muster certs status w-1",
 		},
 		{
@@ -151,42 +151,42 @@ func alerts() []alert {
 			labels: "severity=warning instance=w-1 ca=true path=/x.crt", summary: "The CA /x.crt on w-1 expires within a year.", next: "muster certs rotate-ca",
 		},
 		{
-			name: "RenewalFails", runbook: "emergencies certificates", at: "30h", fires: []string{`muster_renewal_errors{instance="w-1"} 2x1800`}, silent: []string{`muster_renewal_errors{instance="w-1"} 0x1800`},
+			name: "RenewalFails", runbook: "certificates a-host-does-not-renew-its-certificates", at: "30h", fires: []string{`muster_renewal_errors{instance="w-1"} 2x1800`}, silent: []string{`muster_renewal_errors{instance="w-1"} 0x1800`},
 			labels: "severity=warning instance=w-1", summary: "muster-renew cannot renew certificates of w-1.", next: "muster certs status w-1",
 		},
 		{
-			name: "BackupFails", runbook: "backup-and-restore", fires: []string{`muster_backup_last_run_restorable{instance="cp-1"} 0x60`}, silent: []string{`muster_backup_last_run_restorable{instance="cp-1"} 1x60`},
+			name: "BackupFails", runbook: "backup-and-restore a-backup-fails", fires: []string{`muster_backup_last_run_restorable{instance="cp-1"} 0x60`}, silent: []string{`muster_backup_last_run_restorable{instance="cp-1"} 1x60`},
 			labels: "severity=critical instance=cp-1", summary: "The latest backup of cp-1 cannot be restored, or was not created.", next: "muster backup list",
 		},
 		{
-			name: "BackupOld", runbook: "backup-and-restore", at: "10h", fires: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_interval_seconds 14400x600`},
+			name: "BackupOld", runbook: "backup-and-restore a-backup-fails", at: "10h", fires: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_interval_seconds 14400x600`},
 			silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x600`, `muster_backup_timestamp_seconds{instance="cp-2"} 18000x600`, `muster_backup_interval_seconds 14400x600`},
 			labels: "severity=critical", summary: "The newest backup that can be restored is 10h 0m 0s old.", next: "muster backup create",
 		},
 		{
-			name: "BackupMissing", runbook: "backup-and-restore", at: "2h", silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x120`},
+			name: "BackupMissing", runbook: "backup-and-restore a-backup-fails", at: "2h", silent: []string{`muster_backup_timestamp_seconds{instance="cp-1"} 0x120`},
 			labels: "severity=critical", summary: "No control plane has a backup that can be restored.", next: "muster backup create",
 		},
 		{
-			name: "BackupNotCopied", runbook: "backup-and-restore", fires: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 0x60`}, silent: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 1x60`},
+			name: "BackupNotCopied", runbook: "backup-and-restore a-backup-fails", fires: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 0x60`}, silent: []string{`muster_backup_copied{instance="cp-1",target="copy-1"} 1x60`},
 			labels: "severity=warning instance=cp-1 target=copy-1", summary: "copy-1 lacks backups of cp-1.", next: "muster status",
 		},
 		{
-			name: "PodFails", fires: []string{`kube_pod_container_status_waiting_reason{namespace="shop",pod="web",reason="CrashLoopBackOff"} 1x60`},
+			name: "PodFails", runbook: "monitoring a-pod-does-not-start", fires: []string{`kube_pod_container_status_waiting_reason{namespace="shop",pod="web",reason="CrashLoopBackOff"} 1x60`},
 			silent: []string{`kube_pod_container_status_waiting_reason{namespace="shop",pod="web",reason="ContainerCreating"} 1x60`},
 			labels: "severity=warning namespace=shop pod=web", summary: "The pod shop/web does not start.", next: "kubectl -n shop describe pod web",
 		},
 		{
-			name: "CertManagerNotReady", fires: []string{`certmanager_certificate_ready_status{namespace="shop",name="web",condition="True"} 0x60`},
+			name: "CertManagerNotReady", runbook: "monitoring cert-manager-does-not-issue-a-certificate", fires: []string{`certmanager_certificate_ready_status{namespace="shop",name="web",condition="True"} 0x60`},
 			silent: []string{`certmanager_certificate_ready_status{namespace="shop",name="web",condition="True"} 1x60`, `certmanager_certificate_ready_status{namespace="shop",name="web",condition="False"} 0x60`},
 			labels: "severity=warning namespace=shop name=web", summary: "The Certificate shop/web was not issued, or has expired.", next: "kubectl -n shop describe certificate web",
 		},
 		{
-			name: "CertManagerNotRenewed", fires: renewal("60"), silent: renewal("4000"),
+			name: "CertManagerNotRenewed", runbook: "monitoring cert-manager-does-not-issue-a-certificate", fires: renewal("60"), silent: renewal("4000"),
 			labels: "severity=critical namespace=shop name=web", summary: "The Certificate shop/web was not renewed, and expires in 1h 0m 0s.", next: "kubectl -n shop describe certificate web",
 		},
 		{
-			name: "PodPending", fires: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 1x60`}, silent: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 0x60`},
+			name: "PodPending", runbook: "monitoring a-pod-does-not-start", fires: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 1x60`}, silent: []string{`kube_pod_status_phase{namespace="shop",pod="web",phase="Pending"} 0x60`},
 			labels: "severity=warning namespace=shop pod=web", summary: "The pod shop/web waits for a node, a volume or an image.", next: "kubectl -n shop describe pod web",
 		},
 	}
@@ -249,10 +249,7 @@ func (a alert) test(series []string, fires bool) object {
 			name, value, _ := strings.Cut(l, "=")
 			labels[name] = value
 		}
-		annotations := object{"summary": a.summary, "next": a.next}
-		if a.runbook != "" {
-			annotations["runbook"] = "muster help " + a.runbook
-		}
+		annotations := object{"summary": a.summary, "next": a.next, "runbook": "muster help " + a.runbook}
 		expected = append(expected, object{"exp_labels": labels, "exp_annotations": annotations})
 	}
 	at := a.at
