@@ -366,3 +366,11 @@ func TestReasonHasNoLocalPaths(t *testing.T) {
 		t.Errorf("reason %q, want %q", got, want)
 	}
 }
+
+func TestReasonHasNoDumpOfAnObject(t *testing.T) {
+	const reason = "deployment status: v1.DeploymentStatus{Replicas:1,\nTerminatingReplicas:(*int32)(0xc000)}"
+	got := lineOf(spec{name: "one"}, map[string]result{"one": {State: retried, Reason: reason}}).Reason
+	if want := "deployment status"; got != want {
+		t.Errorf("reason %q, want %q", got, want)
+	}
+}

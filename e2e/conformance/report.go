@@ -144,6 +144,9 @@ func count(specs []spec, results map[string]result, nameOf func(spec) string) []
 // localKubectl matches the part of a failed command that has this computer's paths.
 var localKubectl = regexp.MustCompile(`\S*/kubectl( --(server|kubeconfig)=\S+)*`)
 
+// objectDump matches an API object that a spec prints at the end of its error, with the times and pointers of one run.
+var objectDump = regexp.MustCompile(`(?s): &?v1\.\w+\{.*`)
+
 func lineOf(one spec, results map[string]result) line {
 	l := line{Name: strings.TrimPrefix(one.name, "["+one.sig+"] "), State: excluded, Reason: leftOut(one)}
 	if l.Reason != "" {
@@ -151,6 +154,7 @@ func lineOf(one spec, results map[string]result) line {
 	}
 	r := results[one.name]
 	l.State, l.Reason = cmp.Or(r.State, notRun), localKubectl.ReplaceAllString(r.Reason, "kubectl")
+	l.Reason = objectDump.ReplaceAllString(l.Reason, "")
 	if r.State == failed && r.At != "" {
 		l.Reason += " (" + r.At + ")"
 	}
