@@ -131,7 +131,7 @@ func (h prober) registers(n step.NodeReady) link {
 		if holds {
 			return nil
 		}
-		says := fmt.Sprintf("the kubelet runs, but node %s is not there yet", n.Node)
+		says := fmt.Sprintf("the kubelet runs, but node %s is not registered yet", n.Node)
 		if err != nil && !host.IsNotFound(err) {
 			says += ": " + err.Error()
 		}

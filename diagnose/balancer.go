@@ -79,7 +79,7 @@ func noneReady(servers []balancer.ServerStatus) *Finding {
 
 // CutOff is the finding that a node does not reach an API server that others reach.
 func CutOff(server string, address netip.AddrPort, reason string) *Finding {
-	return found("api-cut-off", fmt.Sprintf("this host does not reach the API server of %s at %s, and others do: %s", server, address, reason))
+	return found("api-cut-off", fmt.Sprintf("this host does not reach the API server of %s at %s, although other hosts do: %s", server, address, reason))
 }
 
 // NotServing is the finding that no node has a host's API server as ready.
@@ -92,7 +92,7 @@ func Member(m etcd.Member) *Finding {
 	if m.Healthy {
 		return nil
 	}
-	return found("etcd-member", "its member of etcd "+m.Problem)
+	return found("etcd-member", "the etcd member on this host "+m.Problem)
 }
 
 // Database is the finding that a member of etcd has an alarm or is nearly full, or nil.
@@ -101,9 +101,9 @@ func Database(m etcd.Member) *Finding {
 	case warning == "":
 		return nil
 	case slices.ContainsFunc(m.Alarms, func(alarm string) bool { return alarm != etcd.NoSpace }):
-		return found("etcd-member", "its member of etcd "+warning)
+		return found("etcd-member", "the etcd member on this host "+warning)
 	default:
-		return found("etcd-full", "its member of etcd "+warning)
+		return found("etcd-full", "the etcd member on this host "+warning)
 	}
 }
 

@@ -169,18 +169,19 @@ func TestFaults(t *testing.T) {
 
 const preface = `# Troubleshooting: what you see, what muster says, what to do
 
-` + "`muster status`" + ` [probes every service and starts a pod on every node](health.md).
-When a step of ` + "`init`, `join` or `apply`" + ` is not done in time, muster follows the chain from the unit to the name (unit, balancer,
-socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS) and shows the first broken link with that link's own evidence. Both speak of the
-faults below, which the tests of package ` + "`diagnose`" + ` provoke one by one; this page is written by them.
+This page lists the faults that muster can diagnose. If the cluster is down, start with [Emergencies](emergencies.md). muster reports these faults in three situations:
 
-` + "`init` and `join`" + ` end with a test of pods on their nodes, repeat it for up to three minutes, and fail with what it finds; the same command tests again.
-While a step waits, progress shows restarts of the units that it depends on and Warning Events of the nodes, and so does its error.
+- ` + "`muster status`" + ` [probes every service and starts a pod on every node](health.md).
+- When a step of ` + "`init`" + `, ` + "`join`" + ` or ` + "`apply`" + ` times out, muster checks what the step depends on, in this order: systemd unit, local API balancer,
+  socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS. It reports the first failure as the "first broken link".
+  While a step waits, muster also shows restarts of the units that the step depends on, and the nodes' Warning Events.
+- ` + "`init`" + ` and ` + "`join`" + ` end by testing pods on the new nodes, and retry for up to three minutes. If the test fails, correct the cause and run the same command again.
 
-For one Service that does not answer, run ` + "`muster diagnose service`" + ` ([its faults](troubleshooting-services.md)); for pods that stay Pending, and for pods,
-namespaces and volumes that are never deleted, ` + "`muster diagnose stuck`" + ` ([its faults](troubleshooting-stuck.md)).
+The sample messages come from muster's tests. Run ` + "`systemctl`" + ` and ` + "`journalctl`" + ` on the host that the finding names. In a remedy, "above" refers to the lines that muster prints with the finding.
 
-To see the pods, containers and logs of a node while the API does not answer, use [crictl on that host](bundle.md#crictl-on-a-host).
+If one Service does not answer, run [` + "`muster diagnose service`" + `](troubleshooting-services.md).
+If a pod stays Pending, or a pod, namespace or volume stays Terminating, run [` + "`muster diagnose stuck`" + `](troubleshooting-stuck.md).
+To see a node's pods, containers and logs while the API is down, use [crictl on that host](bundle.md#crictl-on-a-host).
 `
 
 // Every condition ends in evidence and a remedy, also when nothing is wrong any

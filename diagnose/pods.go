@@ -59,7 +59,7 @@ func (h prober) crashing(ctx context.Context, as host.Credentials, p objects.Pod
 	log := h.podLog(ctx, as, p, c)
 	where := fmt.Sprintf("%s on %s", p.Metadata.Name, p.Spec.NodeName)
 	if mentions(log, "plugin/loop") != "" {
-		return found("dns-loop", where+" ended because it queries itself: a name server of the host is on the host", log...)
+		return found("dns-loop", where+" exited because it queries itself: the host's resolv.conf points to a local name server", log...)
 	}
 	if mentions(log, noSpace) != "" {
 		return found("disk-full", where+" ended: "+noSpace, log...)
@@ -123,7 +123,7 @@ func (h prober) waiting(ctx context.Context, as host.Credentials, p objects.Pod)
 	}
 	events := h.events(ctx, as, p)
 	fault := classify(strings.Join(events, "\n"), "pod-waiting")
-	return found(fault, where+" has not begun: "+says[0], append(says[1:], events...)...)
+	return found(fault, where+" has not started: "+says[0], append(says[1:], events...)...)
 }
 
 // events returns the last warnings about a pod.

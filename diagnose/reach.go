@@ -52,7 +52,7 @@ func Apart(peer string, at netip.Addr, err error, route string) *Finding {
 
 // Narrow is the finding that only small packets reach another node's pods.
 func Narrow(peer string, at netip.Addr, err error) *Finding {
-	return About(peer, "pods-mtu", fmt.Sprintf("small packets reach pods of %s (%s) and full ones do not: %s", peer, at, Reason(err)))
+	return About(peer, "pods-mtu", fmt.Sprintf("small packets reach pods of %s (%s), but full-size packets do not: %s", peer, at, Reason(err)))
 }
 
 // NoAPI is the finding that a pod does not reach the API server's Service.
@@ -112,13 +112,13 @@ func OtherMark(err error) *Finding {
 	if err == nil {
 		return nil
 	}
-	return found("other-mark", "its mark does not match", err.Error())
+	return found("other-mark", "the identity that is recorded on this host does not match the inventory", err.Error())
 }
 
 // OtherRelease is the finding that a host has a muster-node of another release,
 // and was not tested.
 func OtherRelease() *Finding {
-	return found("other-release", "its muster-node is of another release than this muster: no pod was tried on it")
+	return found("other-release", "this host has muster-node from another release of muster, so its pods were not tested")
 }
 
 // Untested returns the finding for a node whose CNI plugin may refuse a test pod.
@@ -131,7 +131,7 @@ func NotTried(reason string) *Finding { return found("pods-untested", "no pod wa
 
 // Unmended is the finding that the reconciler cannot repair a host's network.
 func Unmended(errors []string) *Finding {
-	return found("network-changed", "part of the pods' network is wrong and could not be repaired", errors...)
+	return found("network-changed", "some settings of the pod network are wrong and could not be repaired", errors...)
 }
 
 // NoNodes is the finding that the API server does not list the nodes.

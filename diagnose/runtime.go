@@ -100,7 +100,7 @@ func (n Node) TakesPods() bool {
 func (n Node) Lost() *Finding {
 	for _, c := range n.Status.Conditions {
 		if c.Type == "Ready" && c.Status == "Unknown" && !n.outOfService() {
-			return found("node-lost", fmt.Sprintf("%s has not reported to the API server since %s either: its pods with volumes, and those of StatefulSets, "+
+			return found("node-lost", fmt.Sprintf("%s has not reported to the API server since %s either: its StatefulSet pods and its pods with volumes "+
 				"do not start elsewhere", n.Metadata.Name, c.LastTransitionTime.UTC().Format("2006-01-02 15:04 UTC")))
 		}
 	}
@@ -117,7 +117,7 @@ func (n Node) hasTaint(key string) bool {
 // Finding returns why a node gets no new pods, or nil.
 func (n Node) Finding() *Finding {
 	if n.outOfService() {
-		return found("node-out-of-service", n.Metadata.Name+" was declared to be off: its pods and their volumes are on other nodes")
+		return found("node-out-of-service", n.Metadata.Name+" is marked as powered off: its pods and their volumes were moved to other nodes")
 	}
 	for _, c := range n.Status.Conditions {
 		if strings.HasSuffix(c.Type, "Pressure") && c.Status == "True" {

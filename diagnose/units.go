@@ -137,7 +137,7 @@ func (h prober) environment(as host.Credentials) link {
 			return nil
 		}
 		if proxy := proxyFor(string(env), as.Server); proxy != "" {
-			return found("kubelet-proxy", fmt.Sprintf("the kubelet asks the proxy %s for the API server %s", proxy, as.Server))
+			return found("kubelet-proxy", fmt.Sprintf("the kubelet uses the proxy %s to reach the API server %s", proxy, as.Server))
 		}
 		return nil
 	}

@@ -33,7 +33,7 @@ func Idle(program string, err error) *Finding {
 
 // TestDenied is the finding that a policy keeps muster from testing a program.
 func TestDenied(program string, err error) *Finding {
-	return found("work-untested", program+" is not tested, as the test's object was denied", err.Error())
+	return found("work-untested", program+" is not tested, because the API server denied the test object", err.Error())
 }
 
 // Stray is the finding that pods have addresses of another subnet, or nil without any.

@@ -167,11 +167,11 @@ func unscheduled(c Condition) Cause {
 	message, _, _ := strings.Cut(c.Message, " preemption: ")
 	for _, o := range obstacles {
 		if strings.Contains(message, o.says) {
-			return Cause{"no node takes it" + after("", message), o.remedy}
+			return Cause{"no node can run the pod" + after("", message), o.remedy}
 		}
 	}
 	if message == "" {
-		return Cause{"no node takes it, and the scheduler has not reported why", "`muster status` shows whether the scheduler runs"}
+		return Cause{"no node can run the pod, and the scheduler has not reported why", "`muster status` shows whether the scheduler runs"}
 	}
-	return Cause{"no node takes it" + after("", message), "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` has more"}
+	return Cause{"no node can run the pod" + after("", message), "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` has more"}
 }

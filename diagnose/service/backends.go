@@ -101,7 +101,7 @@ func (v *view) noPods(ctx context.Context) (State, string) {
 		}
 		refused := objects.Of(w.Status.Conditions, "ReplicaFailure")
 		if w.Spec.Replicas != nil && *w.Spec.Replicas == 0 {
-			v.found(faults.Found("scaled-to-zero", fmt.Sprintf("%s, whose pods it selects, has 0 replicas", w)))
+			v.found(faults.Found("scaled-to-zero", fmt.Sprintf("%s, whose pods the Service selects, has 0 replicas", w)))
 			return Broken, ""
 		}
 		evidence := []string{refused.Message}
@@ -112,10 +112,10 @@ func (v *view) noPods(ctx context.Context) (State, string) {
 			}
 			evidence = warnings[w.Metadata.String()]
 		}
-		v.found(faults.Found("pods-refused", fmt.Sprintf("%s, whose pods it selects, has none", w), evidence[max(len(evidence)-1, 0):]...))
+		v.found(faults.Found("pods-refused", fmt.Sprintf("%s, whose pods the Service selects, has no pods", w), evidence[max(len(evidence)-1, 0):]...))
 		return Broken, ""
 	}
-	v.found(faults.Found("selector-matches-none", fmt.Sprintf("no pod of namespace %s has the labels that it selects: %s", v.service.Metadata.Namespace, selector),
+	v.found(faults.Found("selector-matches-none", fmt.Sprintf("no pod of namespace %s matches the Service's selector: %s", v.service.Metadata.Namespace, selector),
 		others[:min(len(others), mostEvidence)]...))
 	return Broken, ""
 }
@@ -129,7 +129,7 @@ func (v *view) published(context.Context) (State, string) {
 	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p objects.Pod) bool { return !p.Ready() || p.Metadata.DeletionTimestamp != nil })
 	switch {
 	case !selects && len(all) == 0:
-		v.found(faults.Found("no-slice", "it has neither a selector nor an EndpointSlice, and so no endpoint"))
+		v.found(faults.Found("no-slice", "the Service has no endpoints, because it has neither a selector nor an EndpointSlice"))
 		return Broken, ""
 	case selects && len(ready) == 0 && len(v.ends) == 0:
 		return Skipped, "none, as no pod is ready"
@@ -166,7 +166,7 @@ func (v *view) ports(ready []objects.Pod) {
 		fault, says := "target-port-name", fmt.Sprintf("port %s goes to port %q of the pods, and no container has a port of that name", p, p.TargetPort)
 		for _, c := range pod.Ports() {
 			if c.Name == string(p.TargetPort) {
-				fault, says = "target-port-protocol", fmt.Sprintf("port %s goes to port %q of the pods, and that is %s", p, p.TargetPort, cmp.Or(c.Protocol, "TCP"))
+				fault, says = "target-port-protocol", fmt.Sprintf("port %s goes to port %q of the pods, whose protocol is %s", p, p.TargetPort, cmp.Or(c.Protocol, "TCP"))
 			}
 			have = append(have, fmt.Sprintf("%s has port %d/%s %s", pod.Metadata.Name, c.ContainerPort, cmp.Or(c.Protocol, "TCP"), cmp.Or(c.Name, "without a name")))
 		}
@@ -193,7 +193,7 @@ func (v *view) behind(ready []objects.Pod) {
 		}
 	}
 	if len(missing) > 0 {
-		v.found(faults.Found("slices-behind", fmt.Sprintf("%s ready and in no EndpointSlice: %s", isOrAre(len(missing), "pod"),
+		v.found(faults.Found("slices-behind", fmt.Sprintf("%s ready but not in any EndpointSlice: %s", isOrAre(len(missing), "pod"),
 			strings.Join(missing[:min(len(missing), mostEvidence)], ", "))))
 	}
 }

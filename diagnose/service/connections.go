@@ -159,11 +159,11 @@ func (v *view) endpoint(i int, e endpoint) {
 	case len(from) > 0 && !reached && v.restricted == nil:
 		v.found(faults.Found("endpoint-silent", fmt.Sprintf("no node reaches %s: %s", e, reasons[0])))
 	case len(from) > 0 && reached:
-		v.found(faults.Found("endpoint-apart", fmt.Sprintf("no connection to %s%s, and others have one: %s", e, onNode(e.node), reasons[0])), from...)
+		v.found(faults.Found("endpoint-apart", fmt.Sprintf("no connection to %s%s, although other nodes can connect: %s", e, onNode(e.node), reasons[0])), from...)
 	case len(fromPods) > 0 && len(v.egress) > 0:
 		v.confined(e.String())
 	case len(fromPods) > 0:
-		v.found(faults.Found("pods-cut-off", fmt.Sprintf("pods do not reach %s%s, and the node itself does: %s", e, onNode(e.node), reasons[0])), fromPods...)
+		v.found(faults.Found("pods-cut-off", fmt.Sprintf("pods do not reach %s%s, although the node itself does: %s", e, onNode(e.node), reasons[0])), fromPods...)
 	}
 }
 
@@ -205,7 +205,7 @@ func (v *view) refuses(e endpoint) (fault, says string) {
 	case !known || slices.ContainsFunc(same, lets):
 		return "endpoint-refuses", fmt.Sprintf("%s refuses connections", e)
 	case len(same) > 0 && slices.ContainsFunc(same, loops):
-		return "port-loopback", fmt.Sprintf("%s refuses connections: its program listens on %s only, which is the pod itself", e, same[0].At)
+		return "port-loopback", fmt.Sprintf("%s refuses connections: its program listens on %s only, which is reachable only from inside the pod", e, same[0].At)
 	case len(same) > 0:
 		return "port-family", fmt.Sprintf("%s refuses connections: its program listens on %s only", e, same[0].At)
 	case len(other) > 0:

@@ -26,7 +26,7 @@ func (v *view) absent(ctx context.Context) (State, string) {
 		evidence = []string{err.Error()}
 	}
 	for _, s := range others {
-		evidence = append(evidence, "namespace "+s.Metadata.Namespace+" has one of that name")
+		evidence = append(evidence, "namespace "+s.Metadata.Namespace+" has a Service of that name")
 	}
 	v.found(faults.Found("service-absent", says, evidence...))
 	return Broken, ""
@@ -72,7 +72,7 @@ func (v *view) dns(ctx context.Context) (State, string) {
 	case len(silentPods) > 0:
 		v.found(faults.Found("dns-silent", fmt.Sprintf("the cluster's DNS at %s does not answer pods: %s", v.DNS, reason)), silentPods...)
 	case len(without) > 0 && v.service.alias():
-		v.found(faults.Found("external-name", fmt.Sprintf("%s, for which the Service is another name, has no address", v.service.Spec.ExternalName)))
+		v.found(faults.Found("external-name", fmt.Sprintf("%s, the Service's externalName, does not resolve", v.service.Spec.ExternalName)))
 	case len(without) > 0:
 		v.found(faults.Found("dns-record", fmt.Sprintf("the cluster's DNS at %s has no record of %s", v.DNS, v.name())), without...)
 	default:
@@ -150,7 +150,7 @@ func (v *view) itself(context.Context) (State, string) {
 		says += ": clients connect to the pods themselves, so they have to use the pods' port"
 	}
 	if s.Spec.Type == "LoadBalancer" && len(s.Status.LoadBalancer.Ingress) == 0 {
-		v.found(faults.Found("no-external-address", "it is of type LoadBalancer, and no program has assigned it an address"))
+		v.found(faults.Found("no-external-address", "the Service is of type LoadBalancer, and no controller has assigned it an address"))
 		return Broken, ""
 	}
 	return OK, says

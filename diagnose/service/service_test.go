@@ -57,12 +57,12 @@ func nameRows() []row {
 		{"dns-record", "DNS", func(w *world) { w.record = "10.96.1.1" }, "web.shop.svc.cluster.local is 10.96.1.1 in DNS, and the Service has 10.96.12.7", "", ""},
 		{"external-name", "DNS", func(w *world) {
 			w.web.Spec.Type, w.web.Spec.ClusterIP, w.web.Spec.ExternalName, w.record = "ExternalName", "", "10.0.0.5", "none"
-		}, "10.0.0.5, for which the Service is another name, has no address", "", ""},
+		}, "10.0.0.5, the Service's externalName, does not resolve", "", ""},
 		{"service-absent", "Service", func(w *world) {
 			w.web.Metadata.Namespace = "prod"
-		}, "namespace shop has no Service web", "", "namespace prod has one of that name"},
+		}, "namespace shop has no Service web", "", "namespace prod has a Service of that name"},
 		{"service-absent", "Service", func(w *world) { w.services, w.lists["namespaces"] = nil, "" }, "there is no namespace shop", "", ""},
-		{"no-external-address", "Service", func(w *world) { w.web.Spec.Type = "LoadBalancer" }, "it is of type LoadBalancer, and no program has assigned it an address", "", ""},
+		{"no-external-address", "Service", func(w *world) { w.web.Spec.Type = "LoadBalancer" }, "the Service is of type LoadBalancer, and no controller has assigned it an address", "", ""},
 	}
 }
 
@@ -78,10 +78,10 @@ func podRows() []row {
 		{"selector-matches-none", "pods", func(w *world) {
 			deployment("", "")(w)
 			w.web.Spec.Selector = map[string]string{"app": "wbe"}
-		}, "no pod of namespace shop has the labels that it selects: app=wbe", "", "the pods of Deployment web have app=web"},
-		{"scaled-to-zero", "pods", deployment(`"replicas": 0, `, ""), "Deployment web, whose pods it selects, has 0 replicas", "", ""},
+		}, "no pod of namespace shop matches the Service's selector: app=wbe", "", "the pods of Deployment web have app=web"},
+		{"scaled-to-zero", "pods", deployment(`"replicas": 0, `, ""), "Deployment web, whose pods the Service selects, has 0 replicas", "", ""},
 		{"pods-refused", "pods", deployment(`"replicas": 2, `, `"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "pods \"web-1\" is forbidden: exceeded quota: small"}]`),
-			"Deployment web, whose pods it selects, has none", "", "exceeded quota: small"},
+			"Deployment web, whose pods the Service selects, has no pods", "", "exceeded quota: small"},
 		{"pods-not-ready", "pods", state(`{"containerStatuses": [{"name": "web", "restartCount": 4, "state": {"waiting": {"reason": "CrashLoopBackOff"}},
 			"lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]}`),
 			"none of 2 pods is ready: web-1: container web has ended 4 times, the last time with exit code 137, OOMKilled", "", "web-2: container web has ended"},
@@ -96,12 +96,12 @@ func podRows() []row {
 				p.Metadata.DeletionTimestamp = &now
 			}
 		}, "all its pods (2) are being deleted, and no other one exists", "", ""},
-		{"no-slice", "endpoints", func(w *world) { w.web.Spec.Selector = nil }, "it has neither a selector nor an EndpointSlice, and so no endpoint", "", ""},
+		{"no-slice", "endpoints", func(w *world) { w.web.Spec.Selector = nil }, "the Service has no endpoints, because it has neither a selector nor an EndpointSlice", "", ""},
 		{"target-port-name", "endpoints", func(w *world) { w.web.Spec.Ports[0].TargetPort = "web" },
 			`port 80/TCP goes to port "web" of the pods, and no container has a port of that name`, "", "web-1 has port 8080/TCP http"},
 		{"target-port-protocol", "endpoints", func(w *world) { w.web.Spec.Ports[0].Protocol = "UDP" },
-			`port 80/UDP goes to port "http" of the pods, and that is TCP`, "", ""},
-		{"slices-behind", "endpoints", func(w *world) { w.controllerStopped = true }, "2 pods are ready and in no EndpointSlice: web-1, web-2", "", ""},
+			`port 80/UDP goes to port "http" of the pods, whose protocol is TCP`, "", ""},
+		{"slices-behind", "endpoints", func(w *world) { w.controllerStopped = true }, "2 pods are ready but not in any EndpointSlice: web-1, web-2", "", ""},
 		{"client-confined", "connections", func(w *world) { w.confine() }, "NetworkPolicy no-egress of namespace front keeps pod app-1 from web-1 (10.244.1.7:8080)", "", ""},
 		{"policy-denies", "policies", func(w *world) { w.policies = []string{deny} }, "NetworkPolicy deny-all lets no client connect", "", ""},
 	}
@@ -117,7 +117,7 @@ func connectionRows() []row {
 			"internalTrafficPolicy is Local, and this node has no ready pod of the Service", "n-3", ""},
 		{"untested", "connections", func(w *world) { on(&w.down, "n-1", "n-2", "n-3") }, "no node could test the Service; n-1: reach 192.0.2.3:22: no answer", "", ""},
 		{"port-loopback", "connections", listens("tcp 127.0.0.1:8080"),
-			"web-1 (10.244.1.7:8080) refuses connections: its program listens on 127.0.0.1:8080 only, which is the pod itself", "", "web-2 (10.244.2.4:8080) refuses"},
+			"web-1 (10.244.1.7:8080) refuses connections: its program listens on 127.0.0.1:8080 only, which is reachable only from inside the pod", "", "web-2 (10.244.2.4:8080) refuses"},
 		{"port-family", "connections", func(w *world) {
 			listens("tcp 0.0.0.0:8080")(w)
 			w.web.Spec.ClusterIP, w.pods[0].Status.PodIP, w.pods[1].Status.PodIP = "fd00:96::7", "fd00:1::7", "fd00:2::4"
@@ -133,9 +133,9 @@ func connectionRows() []row {
 		}, "web-1 (10.244.1.7:8080) refuses connections", "", ""},
 		{"endpoint-silent", "connections", func(w *world) { w.pods[1].silent = true }, "no node reaches web-2 (10.244.2.4:8080): no answer", "", ""},
 		{"endpoint-apart", "connections", func(w *world) { w.apart = [2]string{"n-1", "n-2"} },
-			"no connection to web-2 (10.244.2.4:8080) on n-2, and others have one: no answer", "n-1", ""},
+			"no connection to web-2 (10.244.2.4:8080) on n-2, although other nodes can connect: no answer", "n-1", ""},
 		{"pods-cut-off", "connections", func(w *world) { on(&w.forwardsNothing, "n-1") },
-			"pods do not reach web-1 (10.244.1.7:8080) on n-1, and the node itself does: no answer", "n-1", ""},
+			"pods do not reach web-1 (10.244.1.7:8080) on n-1, although the node itself does: no answer", "n-1", ""},
 		{"cluster-ip-fails", "connections", func(w *world) { on(&w.dropsServices, "n-3") },
 			"no connection to 10.96.12.7:80, although the endpoints can be reached: no answer", "n-3", ""},
 		{"node-port-fails", "connections", func(w *world) { on(&w.dropsNodePorts, "n-3") }, "port 30080 cannot be reached from n-2: no answer", "n-3", ""},
@@ -144,12 +144,14 @@ func connectionRows() []row {
 
 const preface = `# Troubleshooting a Service
 
-` + "`muster diagnose service [NAMESPACE/]NAME`" + ` follows the way from the name to the program: DNS, the Service, its pods, their EndpointSlices, network policies, the
-service proxy of each node, and real connections from each node and from a pod on it. The first broken link is the cause; what it breaks after it is not
-reported again. If only some clients get no connection, ` + "`--from [NAMESPACE/]POD`" + ` tries it from
-one of them, with the network policies for it. The tests of package ` + "`diagnose/service`" + ` provoke these faults one by one, and write this page.
+` + "`muster diagnose service [NAMESPACE/]NAME`" + ` finds out why a Service does not answer. It checks, in this order: DNS, the Service, its pods, their EndpointSlices, network policies and
+the service proxy of each node. It then opens real connections from each node, and from a pod on each node. It reports the first failure as the cause, and omits the failures that follow from it.
 
-Connections to programs are opened and closed again; to UDP ports an empty datagram is sent, of which only a refusal shows. SCTP is not tried.
+If only some clients cannot connect, add ` + "`--from [NAMESPACE/]POD`" + `. muster then connects from that pod, so that the pod's network policies apply.
+
+muster tests a TCP port by opening and closing a connection. To a UDP port it sends an empty datagram, so it can detect a closed port but not a lost packet. SCTP is not tested.
+
+The sample messages on this page come from muster's tests.
 `
 
 // Each way to fail has one finding, which names the cause in the exact words.

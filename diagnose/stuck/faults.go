@@ -10,45 +10,50 @@ func Faults() diagnose.FaultTable { return faults }
 // Upper-case words in a remedy are replaced by what the finding is about; see view.found.
 var faults = diagnose.Table([][4]string{
 	{"api-unavailable", "API", `kubectl reports "the server is currently unable to handle the request", and no namespace is deleted`,
-		"`muster diagnose service SERVICE` finds why its program does not answer. If that was uninstalled, `kubectl delete apiservice NAME`: its API is gone until it is installed again, and no data of Kubernetes is lost"},
+		"run `muster diagnose service SERVICE` to see why the Service does not answer. If its server was uninstalled, run `kubectl delete apiservice NAME`: that API is " +
+			"then unavailable until you reinstall it, but no data in etcd is lost"},
 	{"webhook-unavailable", "API", `changes are refused with "failed calling webhook"`,
-		"`muster diagnose service SERVICE` finds why its program does not answer. If that was uninstalled, `kubectl delete KIND NAME`: objects are no longer checked or changed by it"},
+		"run `muster diagnose service SERVICE` to see why the webhook does not answer. If its server was uninstalled, run `kubectl delete KIND NAME`: the webhook then " +
+			"no longer validates or mutates objects"},
 	{"pod-pending", "pod", "a pod stays Pending",
-		"muster prints what to do about the reason that the scheduler or the kubelet reports"},
+		"follow the remedy that muster prints, which depends on the reason that the scheduler or the kubelet reports"},
 	{"pod-node-lost", "pod", "a pod stays Terminating, and its node is NotReady",
-		"start the machine; or, if it is off and stays off for longer, `muster maintenance NODE on --dead` moves its pods and their volumes. `kubectl delete pod --force` while the machine " +
-			"runs lets two pods write to one volume"},
+		"start the machine. If it is powered off and will stay off, run `muster maintenance NODE on --dead` to move its pods and their volumes. Do not use `kubectl " +
+			"delete pod --force` while the machine runs, because two pods could then write to one volume"},
 	{"pod-not-ended", "pod", "a pod stays Terminating on a node that is Ready",
-		"`journalctl -u kubelet` on NODE has the reason. A process that waits for a disk or a network file system only ends when that answers, or with a reboot: `muster rolling NODE --reboot`. " +
-			"`kubectl delete pod --force` would only hide the pod: its containers continue, and a StatefulSet starts another one that writes to the same volume"},
+		"`journalctl -u kubelet` on NODE shows the reason. A process that is blocked on a disk or a network file system exits only when the storage answers, or when you " +
+			"reboot with `muster rolling NODE --reboot`. `kubectl delete pod --force` would only hide the pod: its containers keep running, and a StatefulSet starts a " +
+			"second pod that writes to the same volume"},
 	{"claim-used", "volume", "a PersistentVolumeClaim stays Terminating",
-		"end the pods that use it: scale down their workload, or `kubectl -n NAMESPACE delete pod POD`. The claim is deleted after them, and with the reclaim policy Delete its data too"},
+		"stop the pods that use the claim: scale down their workload, or run `kubectl -n NAMESPACE delete pod POD`. Kubernetes then deletes the claim, and also its data " +
+			"if the reclaim policy is Delete"},
 	{"volume-claimed", "volume", "a PersistentVolume stays Terminating",
-		"it is deleted after its claim: `kubectl -n NAMESPACE delete pvc CLAIM`, if its data are not needed. Until then pods can use it"},
+		"the volume is deleted only after its claim, and pods can use it until then. If you do not need the data, run `kubectl -n NAMESPACE delete pvc CLAIM`"},
 	{"volume-not-removed", "volume", "a PersistentVolume stays Terminating, or is Failed",
-		"the storage driver has to delete the volume: see the log of its controller. If it will never run again, `PATCH` deletes the object: the volume itself stays on the storage, and has to be deleted there"},
+		"read the log of the storage driver's controller, which has to delete the volume. If the driver will never run again, `PATCH` deletes the PersistentVolume; you " +
+			"then have to delete the volume on the storage system yourself"},
 	{"volume-attached", "volume", "a VolumeAttachment stays, and pods with its volume do not start on other nodes",
-		"start the storage driver, and see the log of its controller. If the machine NODE is off and stays off, `muster maintenance NODE on --dead` releases its volumes. " +
-			"A volume that is released while a machine still writes to it can be damaged"},
+		"start the storage driver, and read its controller's log. If the machine NODE is powered off and will stay off, run `muster maintenance NODE on --dead` to " +
+			"detach its volumes. Detaching a volume while a machine still writes to it can damage the data"},
 	{"load-balancer-left", "Service", "a Service of type LoadBalancer stays Terminating",
-		"start the program that has created the load balancer, such as the cloud's controller manager. If it will never run again, `PATCH` deletes the Service: the load balancer stays, costs money, " +
-			"and has to be deleted at the provider"},
+		"start the controller that created the load balancer, such as the cloud controller manager. If it will never run again, `PATCH` deletes the Service; the load " +
+			"balancer then keeps costing money until you delete it at the provider"},
 	{"owned-left", "owner", "a Deployment or another owner of pods stays after `kubectl delete --cascade=foreground`",
-		"it is deleted after the objects that it owns: see the findings about those. If there are none, `muster status` shows whether kube-controller-manager runs"},
-	{"controller-late", "finalizer", "an object stays Terminating, and only Kubernetes itself has a part in that",
-		"`muster status` shows whether kube-controller-manager runs; `journalctl -u kube-controller-manager` on the control planes has the reason"},
+		"the owner is deleted only after its dependents, so correct the findings about them. If there are none, check with `muster status` that kube-controller-manager is running"},
+	{"controller-late", "finalizer", "an object stays Terminating, although it waits only for Kubernetes' own controllers",
+		"check with `muster status` that kube-controller-manager is running, and see `journalctl -u kube-controller-manager` on the control planes"},
 	{"finalizer-left", "finalizer", "an object stays Terminating",
-		"start the program that removes the finalizer, or install it again, and delete the object before the program. If it will never run again, `PATCH` deletes the object without the program's " +
-			"work: what it has created elsewhere, such as disks, load balancers and DNS records, stays and has to be deleted by hand"},
+		"start or reinstall the controller that removes the finalizer, and uninstall it only after the object is deleted. If it will never run again, `PATCH` deletes " +
+			"the object without the controller's cleanup; you then have to delete what the controller created elsewhere, such as disks, load balancers and DNS records"},
 	{"definition-used", "definition", "a CustomResourceDefinition stays Terminating",
-		"it is deleted after all its objects: see the findings about those"},
+		"the definition is deleted only after all its custom resources, so correct the findings about them"},
 	{"namespace-undiscovered", "namespace", "a namespace stays Terminating",
-		"repair or delete the API that is named above: Kubernetes deletes no namespace while it does not know all kinds of objects"},
+		"repair or delete the APIService named above: Kubernetes deletes no namespace while API discovery fails"},
 	{"namespace-refused", "namespace", "a namespace stays Terminating",
-		"correct what refuses to delete its objects, often a webhook whose program was deleted with the namespace"},
+		"correct the error that blocks the deletion of its objects; often it is an admission webhook whose server was deleted with the namespace"},
 	{"namespace-not-empty", "namespace", "a namespace stays Terminating",
-		"it is deleted after its last object: see the findings about those. Do not remove the finalizer of the namespace itself: the objects would stay in the database, out of reach, " +
-			"and return with the next namespace of that name"},
+		"the namespace is deleted only after its last object, so correct the findings about those objects. Do not remove the namespace's own finalizer: the objects " +
+			"would stay in etcd, and reappear in the next namespace of that name"},
 	{"namespace-kept", "namespace", "a namespace stays Terminating, although it is empty",
-		"start the program that removes this finalizer, or install it again"},
+		"start or reinstall the controller that removes this finalizer"},
 })

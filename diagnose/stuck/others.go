@@ -172,11 +172,11 @@ func (v *view) keeps(n namespace) *diagnose.Finding {
 	case undiscovered != "":
 		return faults.Found("namespace-undiscovered", "Kubernetes cannot list all kinds of objects: "+undiscovered, left...)
 	case refused != "" && (len(left) == 0 || strings.Contains(refused, "webhook")):
-		return faults.Found("namespace-refused", "objects in it cannot be deleted: "+refused, left...)
+		return faults.Found("namespace-refused", "objects in the namespace cannot be deleted: "+refused, left...)
 	case len(left) > 0:
-		return faults.Found("namespace-not-empty", "it has objects that are not deleted yet", left...)
+		return faults.Found("namespace-not-empty", "the namespace has objects that are not deleted yet", left...)
 	case len(others) > 0:
-		return faults.Found("namespace-kept", "no program has removed its finalizer "+others[0])
+		return faults.Found("namespace-kept", "no controller has removed the namespace's finalizer "+others[0])
 	}
 	return faults.Found("controller-late", "it is empty, and kube-controller-manager has not deleted it")
 }

@@ -71,7 +71,7 @@ func (v *view) webhooks(ctx context.Context) error {
 				for _, r := range w.Rules {
 					refuses = append(refuses, strings.Join(r.Operations, "|")+" of "+strings.Join(r.Resources, ", "))
 				}
-				v.found(object(kind, c.Metadata), faults.Found("webhook-unavailable", fmt.Sprintf("Service %s has no endpoint for webhook %s, so the API server refuses what that should check",
+				v.found(object(kind, c.Metadata), faults.Found("webhook-unavailable", fmt.Sprintf("Service %s has no endpoint for webhook %s, so the API server refuses the requests that the webhook should check",
 					to, w.Name), refuses...), map[string]string{"SERVICE": to.String()})
 			}
 		}

@@ -186,7 +186,7 @@ func (v *view) notEnded(o Object, p objects.Pod) {
 		v.found(o, faults.Found("controller-late", "its node does not exist, and Kubernetes has not deleted it"), nil)
 	default:
 		warnings := v.warnings[p.Metadata.String()]
-		v.found(o, faults.Found("pod-not-ended", fmt.Sprintf("node %s reports to the API server, and has not ended it", name), warnings[max(len(warnings)-3, 0):]...),
+		v.found(o, faults.Found("pod-not-ended", fmt.Sprintf("node %s reports to the API server, but has not stopped the pod", name), warnings[max(len(warnings)-3, 0):]...),
 			map[string]string{"NODE": name})
 	}
 }
@@ -201,11 +201,11 @@ func (v *view) finalizers(o Object, m objects.Meta) {
 	others := slices.DeleteFunc(slices.Clone(m.Finalizers), func(f string) bool { return slices.Contains(own, f) })
 	switch {
 	case slices.Contains(others, "foregroundDeletion"):
-		v.found(o, faults.Found("owned-left", "objects that it owns are not deleted yet"), nil)
+		v.found(o, faults.Found("owned-left", "its dependent objects are not deleted yet"), nil)
 	case slices.Contains(others, "service.kubernetes.io/load-balancer-cleanup"):
 		v.found(o, faults.Found("load-balancer-left", "its load balancer has not been deleted"), nil)
 	case len(others) > 0:
-		says := "no program has removed the finalizer " + others[0]
+		says := "no controller has removed the finalizer " + others[0]
 		if by := m.SetBy(others[0]); by != "" {
 			says += ", which " + by + " has set"
 		}

@@ -91,25 +91,25 @@ func rows() []row {
 			`{"metadata": {"name": "policies"}, "webhooks": [{"name": "check.example.org", "failurePolicy": "Fail", "clientConfig": {"service": {"namespace": "policy", "name": "check"}},
 				"rules": [{"operations": ["CREATE", "DELETE"], "resources": ["pods"]}]},
 				{"name": "hint.example.org", "failurePolicy": "Ignore", "clientConfig": {"service": {"namespace": "policy", "name": "hint"}}}]}`,
-		}}, "validatingwebhookconfiguration policies", "Service policy/check has no endpoint for webhook check.example.org, so the API server refuses what that should check",
+		}}, "validatingwebhookconfiguration policies", "Service policy/check has no endpoint for webhook check.example.org, so the API server refuses the requests that the webhook should check",
 			"`kubectl delete validatingwebhookconfiguration policies`"},
 		{"pod-pending", api{pods: {
 			`{"metadata": {"namespace": "shop", "name": "web-1"}, "status": {"phase": "Pending", "conditions": [{"type": "PodScheduled", "status": "False", "message":
 				"0/3 nodes are available: 1 node(s) had untolerated taint(s), 2 Insufficient cpu. preemption: 0/3 nodes are available: 3 Preemption is not helpful for scheduling."}]}}`,
-		}}, "pod shop/web-1", "no node takes it: 0/3 nodes are available: 1 node(s) had untolerated taint(s), 2 Insufficient cpu", "add a node (`muster join HOST`)"},
+		}}, "pod shop/web-1", "no node can run the pod: 0/3 nodes are available: 1 node(s) had untolerated taint(s), 2 Insufficient cpu", "add a node (`muster join HOST`)"},
 		{"pod-node-lost", api{pods: {left("shop/db-0", `"spec": {"nodeName": "w-2"}`), left("shop/db-1", `"spec": {"nodeName": "w-2"}`)}},
 			"pod shop/db-0, pod shop/db-1", "node w-2 does not report to the API server", "`muster maintenance w-2 on --dead`"},
 		{"pod-not-ended", api{pods: {left("shop/db-0", `"spec": {"nodeName": "w-1"}, "status": {"containerStatuses": [{"state": {"running": {}}}]}`)},
 			"/api/v1/events": {`{"involvedObject": {"namespace": "shop", "name": "db-0"}, "reason": "FailedKillPod", "message": "context deadline exceeded"}`}},
-			"pod shop/db-0", "node w-1 reports to the API server, and has not ended it", "`muster rolling w-1 --reboot`"},
+			"pod shop/db-0", "node w-1 reports to the API server, but has not stopped the pod", "`muster rolling w-1 --reboot`"},
 		{"controller-late", api{pods: {left("shop/job-1", `batch.kubernetes.io/job-tracking|"spec": {"nodeName": "w-1"}`)}},
 			"pod shop/job-1", "kube-controller-manager has not removed the finalizer batch.kubernetes.io/job-tracking", "`journalctl -u kube-controller-manager`"},
 		{"controller-late", api{pods: {left("shop/web-1", `"spec": {"nodeName": "w-9"}`)}}, "pod shop/web-1", "its node does not exist, and Kubernetes has not deleted it", "`muster status`"},
 		{"claim-used", api{pvcs: {left("shop/data", `kubernetes.io/pvc-protection|"spec": {}`)}, pods: {
 			`{"metadata": {"namespace": "shop", "name": "copy-1"}, "spec": {"nodeName": "w-1", "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}, "status": {"phase": "Succeeded"}}`,
-		}}, "pvc shop/data", "these pods use it: copy-1", "`kubectl -n shop delete pod copy-1`"},
+		}}, "pvc shop/data", "these pods use the claim: copy-1", "`kubectl -n shop delete pod copy-1`"},
 		{"volume-claimed", api{pvs: {left("pv-1", `kubernetes.io/pv-protection|"spec": {"claimRef": {"namespace": "shop", "name": "data"}}, "status": {"phase": "Bound"}`)}},
-			"pv pv-1", "claim shop/data has it", "`kubectl -n shop delete pvc data`"},
+			"pv pv-1", "the volume is bound to claim shop/data", "`kubectl -n shop delete pvc data`"},
 		{"volume-not-removed", api{pvs: {left("pv-1", `external-provisioner.volume.kubernetes.io/finalizer|"spec": {"csi": {"driver": "disk.example.org"}}, "status": {"phase": "Released"}`)}},
 			"pv pv-1", "disk.example.org has not deleted the volume", "`kubectl patch pv pv-1 --type=merge -p '{\"metadata\":{\"finalizers\":null}}'`"},
 		{"volume-not-removed", api{pvs: {`{"metadata": {"name": "pv-2"}, "status": {"phase": "Failed", "message": "error getting deleter volume plugin"}}`}},
@@ -130,35 +130,40 @@ func otherRows() []row {
 	return []row{
 		{"load-balancer-left", api{"/api/v1/services": {left("shop/web", `service.kubernetes.io/load-balancer-cleanup|"spec": {}`)}}, "service shop/web", "its load balancer has not been deleted",
 			"`kubectl -n shop patch service web "},
-		{"owned-left", api{"/apis/apps/v1/deployments": {left("shop/web", `foregroundDeletion|"spec": {}`)}}, "deployment shop/web", "objects that it owns are not deleted yet", ""},
+		{"owned-left", api{"/apis/apps/v1/deployments": {left("shop/web", `foregroundDeletion|"spec": {}`)}}, "deployment shop/web", "its dependent objects are not deleted yet", ""},
 		{"finalizer-left", api{"/apis/apiextensions.k8s.io/v1/customresourcedefinitions": {widgets}, "/apis/example.org/v1/widgets": {
 			`{"metadata": {"namespace": "shop", "name": "big", "deletionTimestamp": "2026-03-01T11:00:00Z", "finalizers": ["example.org/cleanup"], "managedFields": [
 				{"manager": "kubectl", "fieldsV1": {"f:spec": {}}}, {"manager": "widget-operator", "fieldsV1": {"f:metadata": {"f:finalizers": {".": {}, "v:\"example.org/cleanup\"": {}}}}}]}}`,
-		}}, "widgets.example.org shop/big", "no program has removed the finalizer example.org/cleanup, which widget-operator has set",
-			"`kubectl -n shop patch widgets.example.org big --type=merge -p '{\"metadata\":{\"finalizers\":null}}'` deletes the object without the program's work"},
+		}}, "widgets.example.org shop/big", "no controller has removed the finalizer example.org/cleanup, which widget-operator has set",
+			"`kubectl -n shop patch widgets.example.org big --type=merge -p '{\"metadata\":{\"finalizers\":null}}'` deletes the object without the controller's cleanup"},
 		{"definition-used", api{"/apis/apiextensions.k8s.io/v1/customresourcedefinitions": {left("widgets.example.org",
 			`customresourcecleanup.apiextensions.k8s.io|"spec": {}, "status": {"conditions": [`+condition("Terminating", "CustomResource deletion is in progress")+`]}`)}},
 			"crd widgets.example.org", "CustomResource deletion is in progress", ""},
 		{"namespace-undiscovered", namespace(condition("NamespaceDeletionDiscoveryFailure", "unable to retrieve the complete list of server APIs: metrics.k8s.io/v1beta1: stale GroupVersion discovery")),
 			"namespace shop", "Kubernetes cannot list all kinds of objects: unable to retrieve the complete list of server APIs: metrics.k8s.io/v1beta1: stale GroupVersion discovery", ""},
 		{"namespace-refused", namespace(condition("NamespaceDeletionContentFailure", `Internal error occurred: failed calling webhook "check.example.org"`)),
-			"namespace shop", `objects in it cannot be deleted: Internal error occurred: failed calling webhook "check.example.org"`, ""},
+			"namespace shop", `objects in the namespace cannot be deleted: Internal error occurred: failed calling webhook "check.example.org"`, ""},
 		{"namespace-not-empty", namespace(condition("NamespaceContentRemaining", "Some resources are remaining: widgets.example.org has 2 resource instances")),
-			"namespace shop", "it has objects that are not deleted yet", "return with the next namespace of that name"},
+			"namespace shop", "the namespace has objects that are not deleted yet", "reappear in the next namespace of that name"},
 		{"namespace-kept", api{"/api/v1/namespaces": {left("shop", `"spec": {"finalizers": ["example.org/tenant"]}`)}}, "namespace shop",
-			"no program has removed its finalizer example.org/tenant", ""},
+			"no controller has removed the namespace's finalizer example.org/tenant", ""},
 		{"controller-late", namespace(""), "namespace shop", "it is empty, and kube-controller-manager has not deleted it", ""},
 	}
 }
 
 const preface = `# Troubleshooting objects that are stuck
 
-` + "`muster diagnose stuck [NAMESPACE]`" + ` finds objects that should have been deleted a minute ago or earlier, pods that stay Pending (with a node for 5 minutes), and APIs and webhooks without a program. It names
-the cause of each and what to do. Removing a finalizer by hand is the last resort: the text says what that loses. The tests of package
-` + "`diagnose/stuck`" + ` provoke these faults one by one, and write this page.
+` + "`muster diagnose stuck [NAMESPACE]`" + ` reports the cause and the remedy for:
 
-Of each kind of custom objects the first 500 are read. Below, PATCH stands for ` + "`kubectl -n NAMESPACE patch KIND NAME --type=merge -p '{\"metadata\":{\"finalizers\":null}}'`" + `; muster prints it
-with the names.
+- objects whose deletion is at least a minute overdue;
+- pods that have been Pending for a minute, or for 5 minutes if they have a node and may only be slow to start;
+- aggregated APIs and admission webhooks whose server is not running.
+
+It reads only the first 500 objects of each custom resource type.
+
+Remove a finalizer by hand only as a last resort. Each remedy that suggests it also says what is left behind.
+On this page, PATCH stands for ` + "`kubectl -n NAMESPACE patch KIND NAME --type=merge -p '{\"metadata\":{\"finalizers\":null}}'`" + `, which muster prints with the real names.
+The sample messages come from muster's tests.
 `
 
 func names(f stuck.Finding) string {

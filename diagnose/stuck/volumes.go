@@ -35,7 +35,7 @@ func (v *view) claims(ctx context.Context) error {
 			v.finalizers(o, c.Metadata)
 			continue
 		}
-		v.found(o, faults.Found("claim-used", "these pods use it: "+strings.Join(users, ", ")), map[string]string{"POD": users[0]})
+		v.found(o, faults.Found("claim-used", "these pods use the claim: "+strings.Join(users, ", ")), map[string]string{"POD": users[0]})
 	}
 	return err
 }
@@ -64,7 +64,7 @@ func (v *view) volumes(ctx context.Context) error {
 		driver := cmp.Or(p.Spec.CSI.Driver, "the storage driver")
 		switch {
 		case late && p.Status.Phase == "Bound" && claim != nil:
-			v.found(o, faults.Found("volume-claimed", fmt.Sprintf("claim %s has it", claim)), map[string]string{"NAMESPACE": claim.Namespace, "CLAIM": claim.Name})
+			v.found(o, faults.Found("volume-claimed", fmt.Sprintf("the volume is bound to claim %s", claim)), map[string]string{"NAMESPACE": claim.Namespace, "CLAIM": claim.Name})
 		case p.Status.Phase == "Failed":
 			v.found(o, faults.Found("volume-not-removed", fmt.Sprintf("%s could not delete the volume: %s", driver, p.Status.Message)), nil)
 		case slices.ContainsFunc(p.Metadata.Finalizers, func(f string) bool { return !slices.Contains(own, f) }):

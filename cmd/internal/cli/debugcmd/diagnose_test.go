@@ -33,7 +33,7 @@ func TestPrintService(t *testing.T) {
 	works := service.Report{Service: "shop/web", Works: true, Links: links, Nodes: []service.Node{node("cp-1", good), node("w-1", good)}}
 	ill := works
 	ill.Links = append([]service.Link(nil), links...)
-	down := service.Faults().Found("port-loopback", "web-6d4b9c7f5-x7x2p (10.244.1.7:8080) refuses connections: its program listens on 127.0.0.1:8080 only, which is the pod itself")
+	down := service.Faults().Found("port-loopback", "web-6d4b9c7f5-x7x2p (10.244.1.7:8080) refuses connections: its program listens on 127.0.0.1:8080 only, which is reachable only from inside the pod")
 	proxier := &diagnose.Finding{Fault: "unit-down", Link: "proxier", Says: "muster-proxier.service does not run (failed)", Evidence: []string{"muster-proxier: permission denied"},
 		Remedy: "read the lines above, correct the cause, then run `muster apply`; `journalctl -u UNIT` has more"}
 	ill.Links[5] = service.Link{Name: "proxier", State: service.Broken, Says: proxier.Says}
@@ -59,7 +59,7 @@ func TestPrintStuck(t *testing.T) {
 	}
 	r := stuck.Report{Unread: []string{"read /apis/example.org/v1/widgets: API server: 500: conversion webhook for example.org/v1, Kind=Widget failed"}, Findings: []stuck.Finding{
 		{Finding: *stuck.Faults().Found("pod-node-lost", "node w-2 does not report to the API server"), Objects: pods},
-		{Finding: *stuck.Faults().Found("namespace-not-empty", "it has objects that are not deleted yet", "Some resources are remaining: widgets.example.org has 2 resource instances"),
+		{Finding: *stuck.Faults().Found("namespace-not-empty", "the namespace has objects that are not deleted yet", "Some resources are remaining: widgets.example.org has 2 resource instances"),
 			Objects: []stuck.Object{{Kind: "namespace", Name: "shop"}}},
 	}}
 	var out bytes.Buffer
