@@ -140,11 +140,14 @@ func TestDocument(t *testing.T) {
 	var doc strings.Builder
 	doc.WriteString(`# The checks of muster check
 
-An *error* keeps ` + "`init`, `join` and `apply`" + ` from starting; ` + "`--ignore CHECK`" + ` turns it into a warning. ` + "`muster check --fix`" + ` moves aside what other
-clusters have left on the hosts, and ` + "`muster reset`" + ` moves it back. ` + "`muster check w-1`" + ` checks only the named hosts. This list is generated from
-the program's own, which ` + "`muster check --list`" + ` prints.
+` + "`muster check`" + ` runs these checks on all hosts, and ` + "`muster check w-1`" + ` only on the hosts that you name. ` + "`muster check --list`" + ` prints this list.
 
-| check | | wanted | otherwise |
+A failed check with the severity *error* stops ` + "`init`" + `, ` + "`join`" + ` and ` + "`apply`" + ` before they change anything. ` + "`--ignore CHECK`" + ` turns that error into a warning.
+On a host that is already installed, ` + "`foreign-kubernetes`" + ` and ` + "`unit-overrides`" + ` are only warnings, so that they cannot block a repair.
+
+` + "`muster check --fix`" + ` moves aside the files that other clusters have left on the hosts, and ` + "`muster reset`" + ` moves them back.
+
+| check | severity | requirement | remedy |
 |---|---|---|---|
 `)
 	for _, e := range Explain() {
