@@ -109,8 +109,9 @@ func TestFaultsDoNotFit(t *testing.T) {
 // TestDocumentation writes docs/inventory-keys.md.
 func TestDocumentation(t *testing.T) {
 	var doc strings.Builder
-	doc.WriteString("# All keys of the inventory file\n\n[inventory.md](inventory.md) explains them with examples. This list is generated from the table in `inventory/schema`, " +
-		"as is the schema for editors that `muster inventory schema` prints.\n")
+	doc.WriteString("# All keys of the inventory file\n\n[The inventory file](inventory.md) explains the keys with examples. " +
+		"`muster inventory schema` prints the same keys as a JSON schema for editors.\n\n" +
+		"In the column for the value, \"list: text\" means a list of strings, and \"mapping: value\" means a mapping from names that you choose to strings, numbers or booleans.\n")
 	all := schema.Keys()
 	done := make(map[string]bool)
 	var write func(path, name string)
@@ -122,7 +123,7 @@ func TestDocumentation(t *testing.T) {
 		if path != "" {
 			fmt.Fprintf(&doc, "\n## %s\n", path)
 		}
-		doc.WriteString("\n| key | value | default | |\n|---|---|---|---|\n")
+		doc.WriteString("\n| key | value | default | meaning |\n|---|---|---|---|\n")
 		for _, k := range all[name] {
 			value := k.Default
 			if value != "" {

@@ -5,10 +5,10 @@ package schema
 // setupKeys are those of inventory.Setup.
 func setupKeys(hosts string) []Key {
 	return []Key{
-		{"files", list(section("files")), "", "text files on " + hosts},
-		{"packages", list(one(Text)), "", "packages of the distribution that are installed on " + hosts},
-		{"modules", list(one(Text)), "", "kernel modules that are loaded on " + hosts},
-		{"dataDirs", section("dataDirs"), "", "directories for data on " + hosts + "; a host keeps those of its install"},
+		{"files", list(section("files")), "", "text files to write on " + hosts},
+		{"packages", list(one(Text)), "", "distribution packages to install on " + hosts},
+		{"modules", list(one(Text)), "", "kernel modules to load on " + hosts},
+		{"dataDirs", section("dataDirs"), "", "where etcd and containerd store their data on " + hosts + "; cannot be changed for an installed host"},
 		{"containerd", section("containerd"), "", "settings and runtimes of containerd on " + hosts},
 	}
 }
@@ -17,32 +17,32 @@ func setupSections() map[string][]Key {
 	return map[string][]Key{
 		"files": {
 			{"path", one(Text), "", "absolute path on the host; required"},
-			{"content", one(Text), "", "its text"},
-			{"from", one(Text), "", "file of the operator's computer with its text, instead of content"},
-			{"mode", one(Single), "0644", "permissions in octal; plans hide a file that not all users can read"},
+			{"content", one(Text), "", "content of the file"},
+			{"from", one(Text), "", "file on your computer to copy, instead of content"},
+			{"mode", one(Single), "0644", "permissions in octal; plans hide the content of a file that is not world-readable"},
 		},
 		"dataDirs": {
-			{"etcd", one(Text), "", "is mounted on /var/lib/etcd"},
-			{"containerd", one(Text), "", "is mounted on /var/lib/containerd"},
+			{"etcd", one(Text), "", "directory that is bind-mounted on /var/lib/etcd"},
+			{"containerd", one(Text), "", "directory that is bind-mounted on /var/lib/containerd"},
 		},
 		"containerd": {
-			{"dropIns", list(one(Text)), "", "TOML files of version 3; later ones take precedence"},
+			{"dropIns", list(one(Text)), "", "TOML files in containerd's configuration format, version 3; later files take precedence"},
 			{"runtimes", mapping(section("containerd.runtimes")), "", "more runtimes, by the name of their RuntimeClass"},
 		},
 		"containerd.runtimes": {
-			{"binary", one(Text), "", "path of a program with the command line of runc, such as /usr/bin/crun"},
-			{"type", one(Text), "", "type of a shim, such as io.containerd.runsc.v1, instead of binary"},
+			{"binary", one(Text), "", "path of a runc-compatible runtime, such as /usr/bin/crun"},
+			{"type", one(Text), "", "containerd runtime type, such as io.containerd.runsc.v1, instead of binary"},
 		},
 		"charts": {
 			{"name", one(Text), "", "name of the release; required"},
-			{"namespace", one(Text), "default", "its namespace, which is created"},
+			{"namespace", one(Text), "default", "namespace of the release, which is created if it does not exist"},
 			{"archive", one(Text), "", "file from `helm pull` or `helm package`"},
 			{"chart", one(Text), "", "instead of archive: a name in the repository, or an oci:// reference"},
 			{"repository", one(Text), "", "URL from which a control plane downloads the chart"},
-			{"version", one(Text), "", "exact version of chart; required with it"},
+			{"version", one(Text), "", "exact version of the chart; required if chart is set"},
 			{"values", list(one(Text)), "", "files with values; later ones take precedence"},
-			{"timeout", one(Duration), "10m", "how long its pods and hooks may take"},
-			{"wait", one(Boolean), "true", "false runs the hooks without waiting for the pods, for a chart whose pods wait for a hook"},
+			{"timeout", one(Duration), "10m", "how long Helm waits for the release's pods and hooks"},
+			{"wait", one(Boolean), "true", "whether Helm waits for the pods before it runs the hooks; set it to false if the pods wait for a hook"},
 			{"manifests", list(one(Text)), "", "files or directories of API objects, which are applied when the release is ready"},
 		},
 		"resources": {
@@ -51,10 +51,10 @@ func setupSections() map[string][]Key {
 			{"memory", one(Text), "", "memory limit of each container, such as 300Mi"},
 		},
 		"dns": {
-			{"upstream", list(one(Text)), "", "name servers for all other names; default: those of the hosts"},
-			{"zones", mapping(list(one(Text))), "", "name servers, by domain"},
-			{"hosts", mapping(list(one(Text))), "", "addresses, by name"},
-			{"configMap", one(Text), "", "ConfigMap in kube-system that others may edit, with keys *.server and *.override"},
+			{"upstream", list(one(Text)), "", "name servers for names outside the cluster; default: the hosts' name servers"},
+			{"zones", mapping(list(one(Text))), "", "name servers for particular domains, by domain"},
+			{"hosts", mapping(list(one(Text))), "", "static records: IP addresses, by host name"},
+			{"configMap", one(Text), "", "ConfigMap in kube-system with your own CoreDNS configuration, under keys that end in .server or .override"},
 		},
 	}
 }
