@@ -163,6 +163,7 @@ func TestLinuxMasquerade(t *testing.T) {
 		t.Logf("%s%v", out, err)
 		for _, rule := range []string{
 			"hook postrouting priority srcnat + 1;",
+			`iifname "cni0" ip daddr 127.0.0.0/8 ct state new ct status ! dnat drop`,
 			"ip saddr 10.244.0.0/16 ip daddr 10.0.0.100-10.0.0.199 accept",
 			"ip saddr 10.244.0.0/16 ip daddr != 10.244.0.0/16 ip daddr != 224.0.0.0/4 masquerade fully-random",
 			`oifname "flannel-wg" ip saddr != 10.244.0.0/16 masquerade fully-random`,

@@ -20,34 +20,45 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-const masqueradeChain = "postrouting"
-
 // masqueradePriority is after that of service proxies, as only the first chain that masquerades sees a
 // packet. They clear its mark there; otherwise the VXLAN packet around it is masqueraded too, and gets a
 // wrong checksum (kubernetes/kubernetes#92035).
 const masqueradePriority = 101 // srcnat + 1
 
-// masqueradeRule is a rule of the chain. The comment identifies it: the kernel does not return
+// rule is a rule of a chain. The comment identifies it: the kernel does not return
 // expressions exactly as they were written.
-type masqueradeRule struct {
+type rule struct {
 	comment string
 	exprs   []expr.Any
 }
 
+// chain is a base chain of the pods' table.
+type chain struct {
+	nftables.Chain
+	rules []rule
+}
+
+func (m Masquerade) chains() []chain {
+	postrouting := nftables.Chain{
+		Name: "postrouting", Type: nftables.ChainTypeNAT, Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityRef(masqueradePriority),
+	}
+	return []chain{{postrouting, m.rules()}, loopbackGuard()}
+}
+
 // rules returns the rules for the pods' networks.
-func (m Masquerade) rules() []masqueradeRule {
-	var rules []masqueradeRule
+func (m Masquerade) rules() []rule {
+	var rules []rule
 	for _, p := range m.Pods {
 		for _, u := range m.Underlay {
 			if u.First.Is4() == p.Addr().Is4() {
-				rules = append(rules, masqueradeRule{"pods of " + p.String() + " to those of " + u.String(), toPods(p, u)})
+				rules = append(rules, rule{"pods of " + p.String() + " to those of " + u.String(), toPods(p, u)})
 			}
 		}
 		rules = append(rules,
-			masqueradeRule{"pods of " + p.String() + " to the outside", toOutside(p)},
-			masqueradeRule{"hosts to pods of " + p.String() + " through WireGuard", throughTunnel(wireguard, p)})
+			rule{"pods of " + p.String() + " to the outside", toOutside(p)},
+			rule{"hosts to pods of " + p.String() + " through WireGuard", throughTunnel(wireguard, p)})
 		if len(m.Underlay) == 0 { // whose pods have to keep their addresses
-			rules = append(rules, masqueradeRule{"hosts to pods of " + p.String() + " through VXLAN", throughTunnel(vxlan, p)})
+			rules = append(rules, rule{"hosts to pods of " + p.String() + " through VXLAN", throughTunnel(vxlan, p)})
 		}
 	}
 	return rules
@@ -58,7 +69,7 @@ func commentOf(r *nftables.Rule) string {
 	return text
 }
 
-// Masquerades compares the chain and the rules' comments.
+// Masquerades compares the chains and the rules' comments.
 func (Linux) Masquerades(m Masquerade) (bool, error) {
 	c, err := nftables.New()
 	if err != nil {
@@ -68,17 +79,22 @@ func (Linux) Masquerades(m Masquerade) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list nftables chains: %w", err)
 	}
-	i := slices.IndexFunc(chains, func(ch *nftables.Chain) bool {
-		return ch.Table.Name == templates.PodTable && ch.Name == masqueradeChain && ch.Hooknum != nil
-	})
-	if i < 0 {
-		return false, nil
+	for _, want := range m.chains() {
+		i := slices.IndexFunc(chains, func(ch *nftables.Chain) bool {
+			return ch.Table.Name == templates.PodTable && ch.Name == want.Name && ch.Hooknum != nil
+		})
+		if i < 0 {
+			return false, nil
+		}
+		rules, err := c.GetRules(chains[i].Table, chains[i])
+		if err != nil {
+			return false, fmt.Errorf("list the rules of nftables table inet %s: %w", templates.PodTable, err)
+		}
+		if !slices.EqualFunc(rules, want.rules, func(have *nftables.Rule, want rule) bool { return commentOf(have) == want.comment }) {
+			return false, nil
+		}
 	}
-	rules, err := c.GetRules(chains[i].Table, chains[i])
-	if err != nil {
-		return false, fmt.Errorf("list the rules of nftables table inet %s: %w", templates.PodTable, err)
-	}
-	return slices.EqualFunc(rules, m.rules(), func(r *nftables.Rule, m masqueradeRule) bool { return commentOf(r) == m.comment }), nil
+	return true, nil
 }
 
 // SetMasquerade writes the table in one transaction.
@@ -91,15 +107,15 @@ func (Linux) SetMasquerade(m Masquerade) error {
 	c.AddTable(table) // deleting a table that does not exist would be an error
 	c.DelTable(table)
 	c.AddTable(table)
-	chain := c.AddChain(&nftables.Chain{
-		Name: masqueradeChain, Table: table, Type: nftables.ChainTypeNAT,
-		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityRef(masqueradePriority),
-	})
-	for _, r := range m.rules() {
-		c.AddRule(&nftables.Rule{
-			Table: table, Chain: chain, Exprs: r.exprs,
-			UserData: userdata.AppendString(nil, userdata.TypeComment, r.comment),
-		})
+	for _, ch := range m.chains() {
+		ch.Table = table
+		added := c.AddChain(&ch.Chain)
+		for _, r := range ch.rules {
+			c.AddRule(&nftables.Rule{
+				Table: table, Chain: added, Exprs: r.exprs,
+				UserData: userdata.AppendString(nil, userdata.TypeComment, r.comment),
+			})
+		}
 	}
 	if err := c.Flush(); err != nil {
 		return fmt.Errorf("write nftables table inet %s: %w", templates.PodTable, err)

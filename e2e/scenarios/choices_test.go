@@ -25,6 +25,7 @@ func TestChoices(t *testing.T) {
 	u.muster(t, "init")
 	u.muster(t, "sample")
 	u.hello(t)
+	t.Run("a host port opens no way to the loopback address", u.loopbackIsClosed)
 	line, link := "\n", "vec0"
 	for _, c := range []struct {
 		name, line string

@@ -163,3 +163,18 @@ func (u *user) request(t *testing.T, from pod, target, request, want string) err
 	}
 	return nil
 }
+
+// loopbackIsClosed has a pod with a host port, which the host reaches at 127.0.0.1. That pod then routes the loopback address to its host.
+func (u *user) loopbackIsClosed(t *testing.T) {
+	image := u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+	u.kubectl(t, "apply", "-f", u.fileWith(t, fmt.Sprintf(ingress, image)))
+	defer u.kubectl(t, "delete", "pod/ingress")
+	u.kubectl(t, "wait", "--for=condition=Ready", "pod/ingress", "--timeout=3m")
+	const script = `curl -sS -m 10 http://127.0.0.1/hostname; echo
+		for pid in $(pgrep agnhost); do [ "$(nsenter -t $pid -u hostname)" = ingress ] && break; done
+		nsenter -t $pid -n sh -ec 'sysctl -qw net.ipv4.conf.eth0.route_localnet=1; ip address flush dev lo
+			curl -s -m 3 http://127.0.0.1:10248/healthz || echo curl exits with $?'`
+	if got, want := u.on(t, "w-1", script), "ingress\ncurl exits with 28"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
