@@ -74,7 +74,10 @@ func (c *Cluster) watchPool() (stop func()) {
 	p := c.Pool
 	stopSilent := c.watch("waiting for %s to answer", func() []string {
 		pending, installing := p.Pending(), p.Installing()
-		return slices.DeleteFunc(pending, func(name string) bool { return slices.Contains(installing, name) })
+		return slices.DeleteFunc(pending, func(name string) bool {
+			_, is := slices.BinarySearch(installing, name)
+			return is
+		})
 	})
 	stopInstalling := c.watch("copying muster-node to %s", p.Installing)
 	return func() {

@@ -16,7 +16,10 @@ func (s State) formerControlPlanes(inv inventory.Inventory) []string {
 		_, is := node.Metadata.Labels[inventory.ControlPlane.Label()]
 		f, asked := s.Facts[name]
 		wasReset := asked && f.Cluster == ""
-		if h, _ := inv.Host(name); is && !wasReset && !h.Has(inventory.ControlPlane) {
+		if !is || wasReset {
+			continue
+		}
+		if h, _ := inv.Host(name); !h.Has(inventory.ControlPlane) {
 			former = append(former, name)
 		}
 	}

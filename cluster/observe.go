@@ -225,6 +225,7 @@ func (s *State) leaveOut(inv inventory.Inventory, may func(inventory.Host, error
 	if err == nil || may == nil {
 		return err
 	}
+	inv = inv.Indexed()
 	var others []error
 	for _, e := range errtree.Flatten(err) {
 		var failed *pool.HostError
@@ -297,7 +298,11 @@ func (c *Cluster) Findings(s State, hosts, ignore []string) []preflight.Finding 
 	}
 	inv := s.encapsulated(c.Inventory)
 	s.addPodWays(inv, found)
+	named := make(map[string]bool, len(hosts))
+	for _, name := range hosts {
+		named[name] = true
+	}
 	return slices.DeleteFunc(preflight.Check(inv, found, ignore), func(f preflight.Finding) bool {
-		return !slices.Contains(hosts, f.Host) && !preflight.Between(f)
+		return !named[f.Host] && !preflight.Between(f)
 	})
 }

@@ -106,6 +106,7 @@ func Unlisted(inv inventory.Inventory, nodes map[string]diagnose.Node, members [
 	}
 	running = slices.AppendSeq(running, maps.Keys(nodes))
 	slices.Sort(running)
+	inv = inv.Indexed()
 	return slices.DeleteFunc(slices.Compact(running), func(name string) bool {
 		_, listed := inv.Host(name)
 		return listed
