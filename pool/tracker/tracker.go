@@ -265,6 +265,9 @@ func idlest(sources, except []*host) *host {
 		if s.serving < FanOut && (best == nil || s.serving < best.serving) && !slices.Contains(except, s) {
 			best = s
 		}
+		if best != nil && best.serving == 0 {
+			break // none is idler, and there may be thousands
+		}
 	}
 	return best
 }
