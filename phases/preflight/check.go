@@ -42,6 +42,13 @@ type subject struct {
 	// skew is how far the host's clock is from the median of all clocks.
 	skew  time.Duration
 	rules func() ports.Hosts // of the firewalls
+	scans *scans
+}
+
+// scans has the results of checks that read all hosts of the inventory, which most hosts share.
+type scans struct {
+	unreached   map[string]nodeSample // by the family and the subnets; see unreached
+	notExcepted map[string]string     // by the value of NO_PROXY
 }
 
 // check is one check of a host. judge returns what was measured, or "" if the host passes.
@@ -62,6 +69,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 	names := hostNames(inv, all)
 	median, same := MedianOffset(all), machines(inv, all)
 	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(inv) })
+	shared := &scans{unreached: map[string]nodeSample{}, notExcepted: map[string]string{}}
 	for _, h := range inv.Hosts {
 		f, ok := all[h.Name]
 		if !ok {
@@ -71,7 +79,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 			findings = append(findings, lostMark(inv, h))
 			continue
 		}
-		s := subject{inventory: inv, mark: Mark(inv, h), host: h, facts: f, twins: same[f.Machine], namesakes: without(names[f.Hostname], h.Name), skew: f.Offset - median, rules: rules}
+		s := subject{inventory: inv, mark: Mark(inv, h), host: h, facts: f, twins: same[f.Machine], namesakes: without(names[f.Hostname], h.Name), skew: f.Offset - median, rules: rules, scans: shared}
 		for _, c := range checks {
 			measured := c.judge(s)
 			if measured == "" {

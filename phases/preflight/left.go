@@ -113,7 +113,7 @@ func dropIns(s subject, replace bool) string {
 // devices from it, so pods of two such hosts cannot reach each other.
 func twins(s subject) string {
 	var all []string
-	for _, t := range s.twins {
+	for _, t := range s.twins[:min(len(s.twins), maxEvidence+1)] { // which include the host itself
 		switch {
 		case t.name == s.host.Name:
 		case t.boot == s.facts.Boot:
@@ -122,7 +122,7 @@ func twins(s subject) string {
 			all = append(all, "the same machine-id as "+t.name)
 		}
 	}
-	return some(all)
+	return someOf(all, len(s.twins)-1)
 }
 
 // hostNames returns the hosts of the inventory by the host name that is set on them.

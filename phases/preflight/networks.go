@@ -37,11 +37,14 @@ func networksOf(s subject) []network {
 // routes.
 const maxEvidence = 5
 
-func some(all []string) string {
-	if more := len(all) - maxEvidence; more > 0 {
-		all = append(slices.Clone(all[:maxEvidence]), fmt.Sprintf("and %d more", more))
+func some(all []string) string { return someOf(all, len(all)) }
+
+// someOf is some for a list with total items, of which first has at least those that are shown.
+func someOf(first []string, total int) string {
+	if more := total - maxEvidence; more > 0 {
+		first = append(slices.Clone(first[:maxEvidence]), fmt.Sprintf("and %d more", more))
 	}
-	return strings.Join(all, "; ")
+	return strings.Join(first, "; ")
 }
 
 // overlaps finds routes and addresses that the host uses and that are in one of the
@@ -132,8 +135,13 @@ func proxied(s subject, logins bool) string {
 		if (p.Source == "/etc/environment") != logins {
 			continue
 		}
-		if missing := notExcepted(s, p.Except); len(missing) > 0 {
-			found = append(found, fmt.Sprintf("%s in %s, where NO_PROXY lacks %s", strings.Join(p.Variables, ", "), p.Source, some(missing)))
+		missing, known := s.scans.notExcepted[p.Except]
+		if !known {
+			missing = some(notExcepted(s, p.Except))
+			s.scans.notExcepted[p.Except] = missing
+		}
+		if missing != "" {
+			found = append(found, fmt.Sprintf("%s in %s, where NO_PROXY lacks %s", strings.Join(p.Variables, ", "), p.Source, missing))
 		}
 	}
 	return strings.Join(found, "; ")

@@ -28,7 +28,7 @@ func podNetwork(s subject) string {
 		if s.facts.Encapsulates {
 			return "at the install " + facts.EncapsulationFile + " has recorded that " + podAddressesDropped + "; if it no longer does, delete that file"
 		}
-		return some(apart(s))
+		return apart(s)
 	}
 	if n := s.inventory.Network; s.facts.DropsPods && n.AutoEncapsulation && n.Encapsulation != inventory.Always {
 		return podAddressesDropped + ", and the cluster was installed without encapsulation: " + encapsulate
@@ -52,26 +52,69 @@ func withEncapsulation(n inventory.Network, steps step.List) step.List {
 }
 
 // apart lists the other nodes that this host reaches only through a router.
-func apart(s subject) []string {
+func apart(s subject) string {
 	var found []string
+	total := 0
 	for _, own := range s.host.Addresses() {
 		link := s.facts.Links[own.String()]
 		if link == "" { // the check "address" reports it
 			continue
 		}
-		near := slices.DeleteFunc(slices.Clone(s.facts.Routes), func(r facts.Route) bool { return r.Via != "" || r.Device != link })
-		for _, other := range s.inventory.Hosts {
-			i := slices.IndexFunc(other.Addresses(), func(a netip.Addr) bool { return a.Is4() == own.Is4() })
-			if i < 0 || !other.IsNode() || other.Name == s.host.Name {
-				continue
+		var subnets []netip.Prefix
+		for _, r := range s.facts.Routes {
+			if r.Via == "" && r.Device == link {
+				subnets = append(subnets, r.To)
 			}
-			a := other.Addresses()[i]
-			if !slices.ContainsFunc(near, func(r facts.Route) bool { return reaches(r, link, a) }) {
-				found = append(found, fmt.Sprintf("%s (%s) is in no subnet of %s", other.Name, a, link))
+		}
+		far := unreached(s, own.Is4(), subnets)
+		total += far.total
+		if !within(subnets, own) {
+			total-- // the host itself
+		}
+		for _, other := range far.first {
+			if other.name != s.host.Name {
+				found = append(found, fmt.Sprintf("%s (%s) is in no subnet of %s", other.name, other.address, link))
 			}
 		}
 	}
-	return found
+	return someOf(found, total)
+}
+
+// nodeSample is the beginning of a list of nodes, with enough for a finding if one of them is left out.
+type nodeSample struct {
+	first []nodeAddress
+	total int
+}
+
+type nodeAddress struct {
+	name    string
+	address netip.Addr
+}
+
+// unreached returns the nodes whose address of a family is in none of the subnets.
+func unreached(s subject, is4 bool, subnets []netip.Prefix) nodeSample {
+	key := fmt.Sprint(is4, subnets)
+	far, known := s.scans.unreached[key]
+	if known {
+		return far
+	}
+	for _, h := range s.inventory.Hosts {
+		addresses := h.Addresses()
+		i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return a.Is4() == is4 })
+		if i < 0 || !h.IsNode() || within(subnets, addresses[i]) {
+			continue
+		}
+		far.total++
+		if len(far.first) <= maxEvidence {
+			far.first = append(far.first, nodeAddress{h.Name, addresses[i]})
+		}
+	}
+	s.scans.unreached[key] = far
+	return far
+}
+
+func within(subnets []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // ebpf finds what networks that are based on eBPF lack on the host. muster does not know which

@@ -21,10 +21,7 @@ const neighbours = 8
 // Ways lists the connections that a cluster needs between the named hosts, by the ports
 // of its services.
 func Ways(inv inventory.Inventory, names []string) []facts.Way {
-	asked := make(map[string]bool, len(names))
-	for _, name := range names {
-		asked[name] = true
-	}
+	asked := setOf(names)
 	var all []facts.Way
 	for _, s := range services.Of(inv) {
 		for _, p := range s.Ports {
@@ -46,13 +43,22 @@ func PodWays(inv inventory.Inventory, names []string) []facts.Way {
 	if inv.Network.Backend != inventory.HostGateway && inv.Network.Encapsulation != inventory.CrossSubnet {
 		return nil
 	}
-	nodes := slices.DeleteFunc(slices.Clone(inv.Hosts), func(h inventory.Host) bool { return !h.IsNode() || !slices.Contains(names, h.Name) })
+	asked := setOf(names)
+	nodes := slices.DeleteFunc(slices.Clone(inv.Hosts), func(h inventory.Host) bool { return !h.IsNode() || !asked[h.Name] })
 	var all []facts.Way
 	for _, w := range pairs(nodes, nodes, true) {
 		all = append(all, facts.Way{From: w.from.Name, To: w.to.Name, Port: templates.VXLANPort, Network: "udp", For: "pod network"})
 	}
 	slices.SortFunc(all, func(a, b facts.Way) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return slices.Compact(all)
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
 }
 
 // with returns the hosts that have one of the roles.
