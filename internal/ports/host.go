@@ -21,7 +21,8 @@ type Hosts struct {
 // indexed is an Opening in a form that is quick to read for each of a thousand hosts.
 type indexed struct {
 	accept firewall.Accept
-	from   []netip.Addr // none is all
+	from   []netip.Addr   // none is all
+	merged []netip.Prefix // the same addresses
 	to     map[string]bool
 }
 
@@ -36,16 +37,21 @@ func OfHosts(inv inventory.Inventory) Hosts {
 		for _, h := range o.To.Hosts {
 			to[h.Name] = true
 		}
-		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, o.From.Addresses(), to})
+		from := o.From.Addresses()
+		merged := firewall.Merge(slices.Compact(slices.SortedFunc(slices.Values(from), netip.Addr.Compare)))
+		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, from, merged, to})
 	}
 	return all
 }
 
 // All returns everything that a host has to accept, with a prefix for each other host.
 func (all Hosts) All(host inventory.Host) firewall.Rules {
-	return all.rules(host, func(from []netip.Addr) (each []netip.Prefix) {
-		for _, a := range from {
-			each = append(each, netip.PrefixFrom(a, a.BitLen()))
+	own := host.Addresses()
+	return all.rules(host, func(o indexed) (each []netip.Prefix) {
+		for _, a := range o.from {
+			if !slices.Contains(own, a) {
+				each = append(each, netip.PrefixFrom(a, a.BitLen()))
+			}
 		}
 		return each
 	})
@@ -54,9 +60,12 @@ func (all Hosts) All(host inventory.Host) firewall.Rules {
 // Added returns the rules that muster adds to ufw or firewalld. SSH is not among them: it works
 // already, and may be restricted to some clients.
 func (all Hosts) Added(host inventory.Host) firewall.Rules {
-	r := all.rules(host, func(from []netip.Addr) []netip.Prefix {
-		slices.SortFunc(from, netip.Addr.Compare)
-		return firewall.Merge(from)
+	r := all.rules(host, func(o indexed) []netip.Prefix {
+		others := o.merged
+		for _, a := range host.Addresses() {
+			others = without(others, a)
+		}
+		return others
 	})
 	open := slices.DeleteFunc(slices.Clone(r.Input), func(a firewall.Accept) bool { return len(a.From) > 0 || a.Ports == "" })
 	r.Input = slices.DeleteFunc(r.Input, func(a firewall.Accept) bool {
@@ -76,9 +85,27 @@ func (all Hosts) Added(host inventory.Host) firewall.Rules {
 	return r
 }
 
-func (all Hosts) rules(host inventory.Host, prefixes func([]netip.Addr) []netip.Prefix) firewall.Rules {
+// without returns what firewall.Merge would for all addresses of its result but one. It does not change merged.
+func without(merged []netip.Prefix, a netip.Addr) []netip.Prefix {
+	i := slices.IndexFunc(merged, func(p netip.Prefix) bool { return p.Contains(a) })
+	if i < 0 {
+		return merged
+	}
+	// Of the two halves of each prefix around the address, the other one remains.
+	var rest []netip.Prefix
+	for bit := merged[i].Bits(); bit < a.BitLen(); bit++ {
+		bytes := a.AsSlice()
+		bytes[bit/8] ^= 0x80 >> (bit % 8)
+		other, _ := netip.AddrFromSlice(bytes) // it has the length of an address
+		rest = append(rest, netip.PrefixFrom(other, bit+1).Masked())
+	}
+	slices.SortFunc(rest, func(p, q netip.Prefix) int { return p.Addr().Compare(q.Addr()) })
+	return slices.Concat(merged[:i], rest, merged[i+1:])
+}
+
+// rules returns those of a host. others returns the prefixes of the other hosts that an opening is for.
+func (all Hosts) rules(host inventory.Host, others func(indexed) []netip.Prefix) firewall.Rules {
 	var r firewall.Rules
-	own := host.Addresses()
 	for _, o := range all.openings {
 		if !o.to[host.Name] {
 			continue
@@ -87,10 +114,11 @@ func (all Hosts) rules(host inventory.Host, prefixes func([]netip.Addr) []netip.
 			r.Input = append(r.Input, o.accept)
 			continue
 		}
+		from := others(o)
 		for _, is4 := range []bool{true, false} {
-			others := slices.DeleteFunc(slices.Clone(o.from), func(a netip.Addr) bool { return a.Is4() != is4 || slices.Contains(own, a) })
-			if accept := o.accept; len(others) > 0 {
-				accept.From = prefixes(others)
+			accept := o.accept
+			accept.From = slices.DeleteFunc(slices.Clone(from), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 })
+			if len(accept.From) > 0 {
 				r.Input = append(r.Input, accept)
 			}
 		}
