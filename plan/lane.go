@@ -121,7 +121,8 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 			tasks[t.seat()] = append(tasks[t.seat()], t.ID())
 		}
 	}
-	before, needs := make(map[seat][]ID, len(tasks)), p.waitingNeeds(byID)
+	down := p.downSeats()
+	before, needs := make(map[seat][]ID, len(tasks)), down.waitingNeeds(byID)
 	for at, own := range tasks {
 		seen := make(map[ID]bool)
 		var visit func(ID)
@@ -130,7 +131,7 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 				return
 			}
 			seen[id] = true
-			if t := byID[id]; t.seat() != at && p.mayWait(t) {
+			if t := byID[id]; t.seat() != at && down.mayWait(t) {
 				before[at] = append(before[at], id)
 			}
 			for _, n := range needs(id) {
@@ -144,15 +145,28 @@ func (p Plan) before(byID map[ID]Task) map[seat][]ID {
 	return before
 }
 
+// downSeats is the set of the hosts in Slots.Down of all lanes.
+type downSeats map[seat]bool
+
+func (p Plan) downSeats() downSeats {
+	down := make(downSeats)
+	for lane, slots := range p.Slots {
+		for _, host := range slots.Down {
+			down[seat{lane, host}] = true
+		}
+	}
+	return down
+}
+
 // waitingNeeds returns a function for those needs of a task that may have to wait for a slot, or need one that may.
 // In an upgrade each host needs the uploads to all others, which do not.
-func (p Plan) waitingNeeds(byID map[ID]Task) (needs func(ID) []ID) {
+func (down downSeats) waitingNeeds(byID map[ID]Task) (needs func(ID) []ID) {
 	known := make(map[ID][]ID, len(byID))
 	return func(id ID) []ID {
 		found, ok := known[id]
 		if !ok {
 			for _, n := range byID[id].Needs {
-				if len(needs(n)) > 0 || p.mayWait(byID[n]) {
+				if len(needs(n)) > 0 || down.mayWait(byID[n]) {
 					found = append(found, n)
 				}
 			}
@@ -163,8 +177,8 @@ func (p Plan) waitingNeeds(byID map[ID]Task) (needs func(ID) []ID) {
 }
 
 // mayWait reports whether a task may have to wait for a slot.
-func (p Plan) mayWait(t Task) bool {
-	return t.Lane != "" && t.mayRestart() && !slices.Contains(p.Slots[t.Lane].Down, t.About())
+func (down downSeats) mayWait(t Task) bool {
+	return t.Lane != "" && t.mayRestart() && !down[t.seat()]
 }
 
 // RepairFirst returns the plan without the needs that would block the repair of hosts
@@ -177,12 +191,13 @@ func (p Plan) RepairFirst() Plan {
 	for _, t := range p.Tasks {
 		byID[t.ID()] = t
 	}
-	repairs := p.repairs(byID)
+	down := p.downSeats()
+	repairs := p.repairs(down, byID)
 	p.Tasks = slices.Clone(p.Tasks)
 	for i, t := range p.Tasks {
-		for lane, slots := range p.Slots {
-			if repairs[t.ID()] && slices.Contains(slots.Down, t.About()) {
-				p.Tasks[i].Needs = slices.DeleteFunc(slices.Clone(p.Tasks[i].Needs), func(n ID) bool { return p.mayWaitFor(seat{lane, t.About()}, n, byID) })
+		for lane := range p.Slots {
+			if at := (seat{lane, t.About()}); down[at] && repairs[t.ID()] {
+				p.Tasks[i].Needs = slices.DeleteFunc(slices.Clone(p.Tasks[i].Needs), func(n ID) bool { return down.mayWaitFor(at, n, byID) })
 			}
 		}
 	}
@@ -190,7 +205,7 @@ func (p Plan) RepairFirst() Plan {
 }
 
 // repairs returns the tasks that hosts which are down have in their lanes, and all that these need.
-func (p Plan) repairs(byID map[ID]Task) map[ID]bool {
+func (p Plan) repairs(down downSeats, byID map[ID]Task) map[ID]bool {
 	found := make(map[ID]bool)
 	var visit func(ID)
 	visit = func(id ID) {
@@ -202,7 +217,7 @@ func (p Plan) repairs(byID map[ID]Task) map[ID]bool {
 		}
 	}
 	for _, t := range p.Tasks {
-		if slices.Contains(p.Slots[t.Lane].Down, t.About()) {
+		if down[t.seat()] {
 			visit(t.ID())
 		}
 	}
@@ -211,7 +226,7 @@ func (p Plan) repairs(byID map[ID]Task) map[ID]bool {
 
 // mayWaitFor reports whether a task of another host than the one at a seat, or
 // one that it needs, may have to wait for a slot of the lane.
-func (p Plan) mayWaitFor(at seat, id ID, byID map[ID]Task) bool {
+func (down downSeats) mayWaitFor(at seat, id ID, byID map[ID]Task) bool {
 	seen := make(map[ID]bool)
 	var visit func(ID) bool
 	visit = func(id ID) bool {
@@ -220,7 +235,7 @@ func (p Plan) mayWaitFor(at seat, id ID, byID map[ID]Task) bool {
 			return false
 		}
 		seen[id] = true
-		return t.Lane == at.lane && p.mayWait(t) || slices.ContainsFunc(t.Needs, visit)
+		return t.Lane == at.lane && down.mayWait(t) || slices.ContainsFunc(t.Needs, visit)
 	}
 	return visit(id)
 }
@@ -241,24 +256,33 @@ func (p Plan) checkLanes(byID map[ID]Task) error {
 	}
 	before := p.before(byID)
 	seats := slices.SortedFunc(maps.Keys(before), func(a, b seat) int { return strings.Compare(a.String(), b.String()) })
-	loop := cycle(seats, func(s seat) []seat { return p.seatsBefore(s, before[s], byID) })
+	down := p.downSeats()
+	loop := cycle(seats, func(s seat) []seat { return p.seatsBefore(s, before[s], down, byID) })
 	if loop == nil {
 		return nil
 	}
+	loop = slices.DeleteFunc(loop[:len(loop)-1], func(s seat) bool { return s == allDown(s.lane) })
+	loop = append(loop, loop[0])
 	return fmt.Errorf("plan: hosts would wait for each other's slots: %s: a task of one needs a task of the next; take one of these tasks out of its lane", join(loop))
 }
 
+// allDown stands for the hosts of a lane that are down, so that not each of the others lists them.
+func allDown(lane Lane) seat { return seat{lane: lane} }
+
 // seatsBefore returns the seats that a host waits for before it takes its slot:
 // those of tasks that it needs, and hosts of its lane that are down.
-func (p Plan) seatsBefore(s seat, tasks []ID, byID map[ID]Task) []seat {
+func (p Plan) seatsBefore(s seat, tasks []ID, down downSeats, byID map[ID]Task) []seat {
 	var seats []seat
 	for _, id := range tasks {
 		seats = append(seats, byID[id].seat())
 	}
-	if down := p.Slots[s.lane].Down; !slices.Contains(down, s.host) {
-		for _, host := range down {
+	switch {
+	case s == allDown(s.lane):
+		for _, host := range p.Slots[s.lane].Down {
 			seats = append(seats, seat{s.lane, host})
 		}
+	case !down[s]:
+		seats = append(seats, allDown(s.lane))
 	}
 	return seats
 }

@@ -98,7 +98,11 @@ func TestCheckLanes(t *testing.T) {
 			"wait for each other's slots"},
 		"one of them restarts nothing": {one(), []plan.Task{serve(cp, "a/1", "2"), lookOnly, serve(cp, "a/2", "2", "b/1")}, ""},
 		"the host that is down needs one that waits for it": {
-			one("b"), []plan.Task{serve(cp, "a/1", "2"), serve(cp, "b/1", "2", "a/1")}, "wait for each other's slots"},
+			one("b"), []plan.Task{serve(cp, "a/1", "2"), serve(cp, "b/1", "2", "a/1")},
+			"slots: b (lane control-plane) -> a (lane control-plane) -> b (lane control-plane): "},
+		"the same, found from a host outside of the cycle": {
+			one("d"), []plan.Task{serve(cp, "a/1", "2", "w/1"), serve(w, "w/1", "2"), serve(cp, "c/1", "2"), serve(cp, "d/1", "2", "c/1")},
+			"slots: d (lane control-plane) -> c (lane control-plane) -> d (lane control-plane): "},
 		"those that are down need each other": {
 			one("a", "b"), []plan.Task{serve(cp, "a/1", "2"), serve(cp, "a/2", "2", "b/1"), serve(cp, "b/1", "2"), serve(cp, "b/2", "2", "a/1")}, ""},
 	} {

@@ -28,12 +28,13 @@ const workersDown = 10
 // withLanes returns the plan with a limit of how many hosts restart services at
 // the same time.
 func withLanes(c phases.Cluster, p plan.Plan) plan.Plan {
+	down := setOf(c.Down)
 	for i, t := range p.Tasks {
-		p.Tasks[i].Lane = laneOf(c, t)
+		p.Tasks[i].Lane = laneOf(c, t, down[t.Host])
 	}
 	var members, workers []plan.LaneHost
 	for _, h := range c.Hosts {
-		host := plan.LaneHost{Name: h.Name, Zone: h.Zone, Rack: h.Rack, Down: slices.Contains(c.Down, h.Name)}
+		host := plan.LaneHost{Name: h.Name, Zone: h.Zone, Rack: h.Rack, Down: down[h.Name]}
 		if h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd) {
 			members = append(members, host)
 		}
@@ -42,7 +43,7 @@ func withLanes(c phases.Cluster, p plan.Plan) plan.Plan {
 		}
 	}
 	for _, name := range c.Unlisted {
-		if slices.Contains(c.Down, name) {
+		if down[name] {
 			members = append(members, plan.LaneHost{Name: name, Down: true})
 		}
 	}
@@ -67,9 +68,10 @@ func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 			checks[t.Host] = append(checks[t.Host], t.ID())
 		}
 	}
+	down := setOf(c.Down)
 	for i, t := range p.Tasks {
 		needs := checks[t.Host]
-		if len(common) > 0 && !slices.Contains(c.Down, t.Host) && len(c.Facts[t.Host].Installed) > 0 {
+		if len(common) > 0 && !down[t.Host] && len(c.Facts[t.Host].Installed) > 0 {
 			needs = slices.Concat(needs, common)
 		}
 		for _, id := range needs {
@@ -83,9 +85,8 @@ func settingsFirst(c phases.Cluster, p plan.Plan) plan.Plan {
 
 // laneOf returns the lane of a task that restarts services of its host or waits
 // until the host serves again. A worker with a member of etcd is in both lanes.
-func laneOf(c phases.Cluster, t plan.Task) plan.Lane {
+func laneOf(c phases.Cluster, t plan.Task, down bool) plan.Lane {
 	h, _ := c.Host(t.Host)
-	down := slices.Contains(c.Down, h.Name)
 	switch {
 	case !slices.ContainsFunc(t.Steps, concernsServices), runsInPods(t), t.Phase == secrets.Phase{}.Name(): // which are about the whole cluster
 		return ""
@@ -106,6 +107,14 @@ func laneOf(c phases.Cluster, t plan.Task) plan.Lane {
 		return plan.ControlPlane
 	}
 	return plan.Workers
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
 }
 
 // runsInPods reports whether a task is about pods, which no restart of a host's services concerns.
