@@ -196,6 +196,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench/upgrade -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/daily -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
+	$(GO) run ./e2e/bench/fleet --growth --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers
 	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/benchmarks.md

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command fleet measures muster beside ansible-core on fake hosts (package
-// fakefleet), over SSH on the loopback address.
+// fakefleet), over SSH on the loopback address. With --growth it compares
+// the plans of two sizes instead.
 package main
 
 import (
@@ -29,6 +30,7 @@ type options struct {
 	latencies []time.Duration
 	ansible   int // most hosts
 	runs      int
+	growth    bool
 	muster    string
 	dir       string
 	out       string
@@ -43,6 +45,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags.DurationSliceVar(&o.latencies, "latencies", []time.Duration{0}, "round-trip times")
 	flags.IntVar(&o.ansible, "ansible", 100, "size of the largest fleet on which ansible runs")
 	flags.IntVar(&o.runs, "runs", 3, "how often each command runs")
+	flags.BoolVar(&o.growth, "growth", false, "only compare plan on fresh fleets of two sizes, without ansible; --hosts is 300,3000 by default")
 	flags.StringVar(&o.muster, "muster", "", "the `program`; empty builds ./cmd/muster")
 	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
@@ -50,6 +53,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 		return flag.ErrHelp
 	} else if err != nil {
 		return err
+	}
+	if o.growth && !flags.Changed("hosts") {
+		o.hosts = growthHosts()
 	}
 	switch {
 	case flags.NArg() > 0:
@@ -60,8 +66,12 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 		return errors.New("--hosts must be at least 3: a fleet has three control planes")
 	case slices.Min(o.latencies) < 0 || o.ansible < 0:
 		return errors.New("--latencies and --ansible must not be negative")
+	case o.growth && (len(o.hosts) != 2 || o.hosts[0] >= o.hosts[1]):
+		return errors.New("--growth needs two sizes in --hosts, the smaller one first")
+	case o.growth && (flags.Changed("latencies") || flags.Changed("ansible")):
+		return errors.New("--growth cannot be combined with --latencies or --ansible")
 	}
-	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 {
+	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 && !o.growth {
 		return fmt.Errorf("%w: install Debian's package ansible-core, or add --ansible 0", err)
 	}
 	where, err := document.Here(ctx)
@@ -77,6 +87,13 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 		if _, err := program.Output(exec.CommandContext(ctx, "go", "build", "-o", o.muster, "./cmd/muster")); err != nil {
 			return err
 		}
+	}
+	if o.growth {
+		g, err := o.measureGrowth(ctx)
+		if err != nil {
+			return err
+		}
+		return g.section().Publish(out, o.out, g.render(where))
 	}
 	r := results{runs: o.runs}
 	if r.bundles, err = o.bundlesSent(ctx); err != nil {

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -43,9 +44,10 @@ type row struct {
 // cost is what one run of a program has taken.
 type cost struct {
 	wall, cpu time.Duration
-	memory    int64 // peak of its process, in bytes
-	traffic   int64 // bytes of SSH in both directions, of all hosts
-	writes    int   // files, starts of services and writes to the API, of all hosts
+	hostsCPU  time.Duration // of this process, which has the hosts
+	memory    int64         // peak of its process, in bytes
+	traffic   int64         // bytes of SSH in both directions, of all hosts
+	writes    int           // files, starts of services and writes to the API, of all hosts
 }
 
 // start starts a fleet with three control planes. stop ends it, and deletes its files.
@@ -131,6 +133,7 @@ func (o options) command(ctx context.Context, f *fakefleet.Fleet, args ...string
 func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err error) {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	used := ownCPU()
 	before, begun := f.Counts(), time.Now()
 	if err := cmd.Start(); err != nil {
 		return c, nil, err
@@ -150,6 +153,7 @@ func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err
 		return c, nil, fmt.Errorf("%s: %w\n%s", cmd, err, text[max(0, len(text)-2000):])
 	}
 	c.wall, c.cpu = time.Since(begun), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	c.hostsCPU = ownCPU() - used
 	now := f.Counts()
 	written, err := f.Written(begun)
 	c.traffic = now.Received + now.Sent - before.Received - before.Sent
@@ -157,6 +161,13 @@ func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err
 	fmt.Fprintf(o.log, "%d hosts, %s %s: %.1f s, %.1f s of CPU, %d MB, %d writes\n",
 		len(f.Machines), filepath.Base(cmd.Path), filepath.Base(cmd.Args[1]), c.wall.Seconds(), c.cpu.Seconds(), c.memory/1e6, c.writes)
 	return c, stdout.Bytes(), err
+}
+
+// ownCPU returns the CPU time of this process, without that of its children.
+func ownCPU() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // peakMemory returns the most bytes that a process has had resident, or 0 if it has ended. ru_maxrss of
