@@ -6,6 +6,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -26,6 +27,7 @@ type options struct {
 	out      string
 	rounds   int
 	pods     int
+	output   bool
 }
 
 func run(ctx context.Context, args []string, out, errOut io.Writer) error {
@@ -37,11 +39,15 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose shim section is replaced (docs/benchmarks.md)")
 	flags.IntVar(&o.rounds, "rounds", 40, "containers of each contender")
 	flags.IntVar(&o.pods, "pods", 100, "most pods at a time, of two containers each; 0 leaves memory out")
+	flags.BoolVar(&o.output, "only-output", false, "measure only how fast a container's output is passed on")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if o.rounds < 1 || o.pods < 0 || flags.NArg() > 0 {
 		return errors.New("-rounds must be at least 1 and -pods at least 0; there are no arguments")
+	}
+	if o.output && o.out != "" {
+		return errors.New("-only-output cannot be used with -out, which replaces the whole section")
 	}
 	if os.Geteuid() != 0 {
 		return errors.New("containers need root")
@@ -68,10 +74,25 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if o.output {
+		return printOutput(ctx, out, contenders)
+	}
 	results, err := measure(ctx, o, contenders, errOut)
 	if err != nil {
 		return err
 	}
 	section := render(where, o, results)
 	return document.Section{Name: "shim", By: "e2e/bench/shim", Headlines: headlines(results[0], results[len(results)-1])}.Publish(out, o.out, section)
+}
+
+// printOutput measures and prints only the table of the output.
+func printOutput(ctx context.Context, out io.Writer, all []contender) error {
+	results := newResults(all)
+	if err := measureOutput(ctx, all, results); err != nil {
+		return err
+	}
+	var b bytes.Buffer
+	outputTable(&b, results)
+	_, err := b.WriteTo(out)
+	return err
 }

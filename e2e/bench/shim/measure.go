@@ -32,13 +32,18 @@ type result struct {
 	memory    []usage // for each of podCounts
 }
 
-// measure lets the contenders take turns, so that whatever else this computer
-// does meets all of them.
-func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]result, error) {
+func newResults(all []contender) []result {
 	results := make([]result, len(all))
 	for i, c := range all {
 		results[i] = result{name: c.name, phases: map[string][]time.Duration{}, favored: map[string][]time.Duration{}, starts: map[int][]time.Duration{}}
 	}
+	return results
+}
+
+// measure lets the contenders take turns, so that whatever else this computer
+// does meets all of them.
+func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]result, error) {
+	results := newResults(all)
 	before, err := cgroup.FavorDynmods(false)
 	if err == nil {
 		err = lives(ctx, o, all, "serial", func(i int) map[string][]time.Duration { return results[i].phases })
@@ -57,14 +62,8 @@ func measure(ctx context.Context, o options, all []contender, log io.Writer) ([]
 		return nil, err
 	}
 	fmt.Fprintln(log, "phases measured")
-	for round := range outputRounds {
-		for i, c := range all {
-			t, err := writeMuch(c, fmt.Sprint("much-", round))
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", c.name, err)
-			}
-			results[i].rates, results[i].outputCPU = append(results[i].rates, t.rate), append(results[i].outputCPU, t.cpu)
-		}
+	if err := measureOutput(ctx, all, results); err != nil {
+		return nil, err
 	}
 	fmt.Fprintln(log, "output measured")
 	for i, c := range all {
@@ -203,6 +202,23 @@ const much = 1 << 30
 
 // outputRounds is how often each shim does that, in turn.
 const outputRounds = 5
+
+// measureOutput fills result.rates and result.outputCPU.
+func measureOutput(ctx context.Context, all []contender, results []result) error {
+	for round := range outputRounds {
+		for i, c := range all {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			t, err := writeMuch(c, fmt.Sprint("much-", round))
+			if err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+			results[i].rates, results[i].outputCPU = append(results[i].rates, t.rate), append(results[i].outputCPU, t.cpu)
+		}
+	}
+	return nil
+}
 
 func writeMuch(c contender, id string) (throughput, error) {
 	path, errors := filepath.Join(c.Dir, id), filepath.Join(c.Dir, id+".errors")

@@ -37,13 +37,7 @@ func render(where document.Place, o options, results []result) []byte {
 			row(cells(startTitle(pods), results, func(r result) string { return ms(document.Median(r.starts[pods])) })...)
 		}
 	})
-	head[0] = "output"
-	table(&b, head, func(row func(...string)) {
-		row(cells(fmt.Sprintf("MB/s through a fifo, with the range of %d runs", outputRounds), results, func(r result) string {
-			return fmt.Sprintf("%.0f (%.0f to %.0f)", document.Median(r.rates), slices.Min(r.rates), slices.Max(r.rates))
-		})...)
-		row(cells("the shim's CPU time for a gigabyte, s", results, func(r result) string { return fmt.Sprintf("%.2f", document.Median(r.outputCPU).Seconds()) })...)
-	})
+	outputTable(&b, results)
 	if len(results[0].memory) == 0 {
 		return b.Bytes()
 	}
@@ -61,6 +55,16 @@ func render(where document.Place, o options, results []result) []byte {
 	})
 	b.WriteString("Memory is the proportional set size and what the kernel has for the processes (stacks, page tables).\n")
 	return b.Bytes()
+}
+
+func outputTable(b *bytes.Buffer, results []result) {
+	head := cells("output", results, func(r result) string { return r.name })
+	table(b, head, func(row func(...string)) {
+		row(cells(fmt.Sprintf("MB/s through a fifo, with the range of %d runs", outputRounds), results, func(r result) string {
+			return fmt.Sprintf("%.0f (%.0f to %.0f)", document.Median(r.rates), slices.Min(r.rates), slices.Max(r.rates))
+		})...)
+		row(cells("the shim's CPU time for a gigabyte, s", results, func(r result) string { return fmt.Sprintf("%.2f", document.Median(r.outputCPU).Seconds()) })...)
+	})
 }
 
 func startTitle(pods int) string { return fmt.Sprintf("pods until they run, %d at once", pods) }
