@@ -11,16 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxSplice is the maximum for one splice: the capacity of a pipe.
-const maxSplice = 64 << 10
+// maxSplice is the maximum for one splice: the capacity of a busy pipe with pages
+// of 4 KiB.
+const maxSplice = busyPages * 4 << 10
 
 // move copies from one file to another until the end of the input, until one of
 // them is closed, or until the deadline of from. It returns the number of bytes,
-// and an error unless it reached the end of the input.
+// and an error unless it reached the end of the input. sizes may be nil.
 //
 // Data that a regular file cannot store is dropped: a container must not end
 // because the disk with its log is full.
-func move(to, from *os.File) (moved int64, err error) {
+func move(to, from *os.File, sizes *sizer) (moved int64, err error) {
 	in, err := from.SyscallConn()
 	if err != nil {
 		return 0, err
@@ -33,6 +34,9 @@ func move(to, from *os.File) (moved int64, err error) {
 	for {
 		n, full, err := splice(out, in, appends)
 		moved += n
+		if sizes != nil {
+			sizes.count(n)
+		}
 		switch {
 		case errors.Is(err, unix.EINVAL):
 			// One of them does not support splice, such as some devices.

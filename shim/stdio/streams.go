@@ -69,7 +69,7 @@ func Copy(files Files, ended func(names []string, kept Files)) *Streams {
 	}
 	if from != nil && to != nil {
 		go func() {
-			move(to, from) //nolint:errcheck // the input has ended, whatever the reason
+			move(to, from, nil) //nolint:errcheck // the input has ended, whatever the reason
 			s.inputEnded()
 		}()
 	}
@@ -83,6 +83,9 @@ func (s *Streams) ProcessEnded() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.exited)
+	// Another process may hang in the kernel while it holds the lock of a pipe.
+	go makeRoom(s.files[stdoutSink], s.files[stdoutPipe])
+	go makeRoom(s.files[stderrSink], s.files[stderrPipe])
 	for _, name := range []string{stdoutPipe, stderrPipe, Terminal} {
 		if f := s.files[name]; f != nil {
 			f.SetReadDeadline(time.Unix(1, 0)) //nolint:errcheck // without deadlines Delete ends the output
@@ -91,11 +94,12 @@ func (s *Streams) ProcessEnded() {
 }
 
 func (s *Streams) moveOutput(to, from *os.File) {
-	_, err := move(to, from)
+	sizes := newSizer(to, from)
+	_, err := move(to, from, &sizes)
 	for errors.Is(err, os.ErrDeadlineExceeded) { // the process has ended
 		var moved int64
 		if err = from.SetReadDeadline(time.Now().Add(quietTimeout)); err == nil {
-			moved, err = move(to, from)
+			moved, err = move(to, from, nil)
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) && moved == 0 && unread(from) == 0 {
 			s.mu.Lock()
