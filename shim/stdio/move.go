@@ -36,6 +36,7 @@ func move(to, from *os.File, sizes *sizer) (moved int64, err error) {
 		moved += n
 		if sizes != nil {
 			sizes.count(n)
+			sizes.gather(n)
 		}
 		switch {
 		case errors.Is(err, unix.EINVAL):

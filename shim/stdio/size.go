@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,6 +34,7 @@ type sizer struct {
 	to, from *os.File
 	moved    int64 // bytes after since
 	since    time.Time
+	large    bool        // both pipes were large at since
 	shrink   *time.Timer // nil until the pipes have grown
 }
 
@@ -51,21 +53,44 @@ func (s *sizer) count(n int64) {
 	if s.moved < busyBytes {
 		return
 	}
-	if time.Since(s.since) < busyPeriod {
-		s.grow()
-	}
+	s.large = time.Since(s.since) < busyPeriod && s.grow()
 	s.moved = 0
 	s.since = time.Now()
 }
 
-// grow leaves a pipe alone whose size another program has set.
-func (s *sizer) grow() {
+// gatherFor is the pause after a small splice. The kernel may add its timer slack,
+// which is 50 µs by default.
+const gatherFor = 20 * time.Microsecond
+
+// gathering lets one output pause at a time, because a pause occupies a thread.
+var gathering sync.Mutex
+
+// gather pauses after a small splice of a busy output. Otherwise each write of the
+// process wakes the shim, however large the pipe is. time.Sleep would wait in the
+// poller, which those writes wake too, and for up to a millisecond.
+func (s *sizer) gather(n int64) {
+	if !s.gathers(n) || !gathering.TryLock() {
+		return
+	}
+	defer gathering.Unlock()
+	pause := unix.NsecToTimespec(int64(gatherFor))
+	unix.Nanosleep(&pause, nil) //nolint:errcheck // a signal only shortens it
+}
+
+func (s *sizer) gathers(n int64) bool {
+	return s.large && n > 0 && n < maxSplice/2 && time.Since(s.since) < busyPeriod
+}
+
+// grow reports whether both pipes are large. It leaves a pipe alone whose size
+// another program has set.
+func (s *sizer) grow() bool {
 	resize(s.to, usualPages, busyPages) //nolint:errcheck // checked by its capacity
 	if capacity(s.to) != busyPages {
-		return
+		return false
 	}
 	resize(s.from, usualPages, busyPages) //nolint:errcheck // the usual size works too
 	s.shrinkLater()
+	return capacity(s.from) >= busyPages
 }
 
 // shrinkLater restores the usual size after busyPeriod, unless it is called again.

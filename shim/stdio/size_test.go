@@ -126,12 +126,33 @@ func TestSlowOutputKeepsItsSize(t *testing.T) {
 	}
 }
 
+func TestOnlyBusyOutputPauses(t *testing.T) {
+	o := newOutput(t)
+	s := newSizer(o.to, o.from)
+	if s.gathers(1) {
+		t.Error("a new output pauses")
+	}
+	within(t, "a busy output pauses", func() bool {
+		s.count(busyBytes)
+		return s.gathers(1)
+	})
+	if s.gathers(maxSplice) {
+		t.Error("an output pauses although its pipe was full")
+	}
+	s.since = s.since.Add(-busyPeriod)
+	if s.gathers(1) {
+		t.Error("an output pauses after its burst")
+	}
+}
+
 func TestSizeThatTheProcessSetIsKept(t *testing.T) {
 	o := newOutput(t)
 	const own = 2 * usualPages
 	ok(t, resize(o.process, usualPages, own))
 	s := newSizer(o.to, o.from)
-	s.grow()
+	if s.grow() {
+		t.Error("the pipe counts as large")
+	}
 	within(t, "the fifo shrinks", func() bool { return capacity(o.to) == usualPages })
 	if got := capacity(o.from); got != own {
 		t.Errorf("the pipe has %d pages, want %d", got, own)
