@@ -106,7 +106,9 @@ func (s *Side) Check(ctx context.Context) error {
 		return err
 	}
 	for _, n := range nodes.Items {
-		ready := func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue }
+		ready := func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		}
 		if !slices.ContainsFunc(n.Status.Conditions, ready) {
 			return fmt.Errorf("node %s is not Ready", n.Name)
 		}
