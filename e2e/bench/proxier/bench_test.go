@@ -3,13 +3,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -27,7 +24,7 @@ func TestParseArguments(t *testing.T) {
 	if err != nil || !slices.Equal(o.sizes, []int{2, 10000}) || o.bound != time.Minute || o.runs != 3 {
 		t.Errorf("%+v, %v", o, err)
 	}
-	for _, args := range [][]string{{"-sizes", "1"}, {"-sizes", ""}, {"-sizes", "10,many"}, {"-sizes", "90000"}, {"more"}, {"-unknown"}} {
+	for _, args := range [][]string{{"-sizes", "1"}, {"-sizes", ""}, {"-sizes", "10,many"}, {"-sizes", "90000"}, {"-only", "all"}, {"more"}, {"-unknown"}} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%q is accepted", args)
 		}
@@ -71,45 +68,6 @@ func TestDecodeDest(t *testing.T) {
 	}
 }
 
-func TestLoadReachesServer(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go answer(conn)
-		}
-	}()
-	target := netip.MustParseAddrPort(listener.Addr().String())
-	var orders, answers bytes.Buffer
-	for range 2 {
-		if err := json.NewEncoder(&orders).Encode(load{Target: target, Clients: 2, For: 50 * time.Millisecond}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := takeOrders(t.Context(), &orders, &answers); err != nil {
-		t.Fatal(err)
-	}
-	heard := json.NewDecoder(&answers)
-	for range 2 {
-		var r loadResult
-		if err := heard.Decode(&r); err != nil || r.Requests == 0 || r.Fault != "" || r.rate() <= 0 {
-			t.Errorf("%+v, %v", r, err)
-		}
-	}
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if r := (load{Target: target, Clients: 1, For: 10 * time.Millisecond}).run(t.Context()); r.Fault == "" {
-		t.Errorf("nobody listens, and %+v", r)
-	}
-}
-
 func TestTailKeepsTheEnd(t *testing.T) {
 	var all tail
 	for i := range 10_000 {
@@ -125,7 +83,7 @@ func TestSection(t *testing.T) {
 	run := func(who contender, services int, n time.Duration) result {
 		return result{
 			Contender: who, Services: services, Cold: n * time.Second, Changes: []time.Duration{n * 3e6, n * 2e6, n * 9e6}, RollingCPU: n * 10e6,
-			RestCPU: n * 10e6, PeakRSS: uint64(n) * 30e6, PeakMemory: uint64(n) * 12e6, Data: loadResult{Requests: 3000, Took: n * time.Second},
+			RestCPU: n * 10e6, PeakRSS: uint64(n) * 30e6, PeakMemory: uint64(n) * 12e6,
 		}
 	}
 	out, err := render(where, options{sizes: []int{100, 10_000}, runs: 3}, []result{

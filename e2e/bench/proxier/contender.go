@@ -23,8 +23,10 @@ import (
 type contender string
 
 const (
-	muster  contender = "muster"
-	kubeNFT contender = "nftables"
+	muster   contender = "muster"
+	kubeNFT  contender = "nftables"
+	kubeIPVS contender = "ipvs"
+	direct   contender = "direct" // no program: the client connects to an endpoint
 )
 
 // Ports of the contenders, which are the same for all.

@@ -3,10 +3,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
+	"os/exec"
 	"runtime"
 	"slices"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-project/muster/e2e/program"
 )
 
 // eye sees in the kernel what a contender has done; what the contender says of
@@ -46,7 +50,7 @@ func openEye(who contender) (eye, error) {
 	if err != nil {
 		return nil, errors.Join(err, base.close())
 	}
-	return &ipvsEye{ipvs: v, filterEye: base}, nil
+	return &ipvsEye{who: who, ipvs: v, filterEye: base}, nil
 }
 
 // filterEye is the packet filter's part, which every contender has.
@@ -71,8 +75,17 @@ func (e filterEye) musterFilter(c cluster) (bool, error) {
 	return len(list) >= c.frontends(), err
 }
 
-// ipvsEye looks at muster's virtual servers and packet filter.
+// kubeFilter looks for a rule that kube-proxy's ipvs mode writes after its
+// virtual servers and ipsets. It creates the chain before them.
+func kubeFilter() (bool, error) {
+	rules, err := program.Output(exec.Command("iptables", "-t", "nat", "-S", "KUBE-POSTROUTING"))
+	return bytes.Contains(rules, []byte("MASQUERADE")), err
+}
+
+// ipvsEye looks at the virtual servers and the packet filter of muster, or of
+// kube-proxy's ipvs mode.
 type ipvsEye struct {
+	who contender
 	*ipvs
 	filterEye
 }
@@ -83,6 +96,9 @@ func (e *ipvsEye) complete(c cluster) (bool, error) {
 	count, err := e.servers()
 	if err != nil || count < c.frontends() {
 		return false, err
+	}
+	if e.who == kubeIPVS {
+		return kubeFilter()
 	}
 	return e.musterFilter(c) // which muster fills last
 }

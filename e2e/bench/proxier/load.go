@@ -3,132 +3,127 @@
 package main
 
 import (
-	"bufio"
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"net"
-	"net/netip"
-	"sync"
-	"sync/atomic"
+	"encoding/binary"
+	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// load is an order to send requests, each by a new connection.
-type load struct {
-	Target  netip.AddrPort
-	Clients int
-	For     time.Duration
-}
-
-// loadResult is what a load found.
-type loadResult struct {
-	Requests int
-	Took     time.Duration
-	Fault    string // why there is no result
-}
-
-func (r loadResult) rate() float64 { return float64(r.Requests) / r.Took.Seconds() }
-
-// The least that is HTTP: what is measured is the way to the server.
+// The work of one slice, which takes a few milliseconds.
 const (
-	request  = "GET / HTTP/1.1\r\nHost: bench\r\n\r\n"
-	response = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+	messageBytes = 64 // of a request, and of its response
+	batchSize    = 16 // connections in one system call
+	batches      = 6
+	singles      = 64 // connections that are timed one by one
+	blockBytes   = 1 << 20
+	blocks       = 2
 )
 
-// servePods answers HTTP on every address until its input ends.
-func servePods(ctx context.Context, in io.Reader) error {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", fmt.Sprint(":", endpointPort))
+// Slots of the ring.
+const (
+	clientSlot = iota
+	serverSlot
+)
+
+// loadMemory is what the operations point to.
+type loadMemory struct {
+	sent, received [blockBytes]byte
+	target         [unix.SizeofSockaddrInet4]byte
+}
+
+// load is both ends of the connections through one site. Its methods must run in the client's
+// network namespace. Each begins with work that is not timed, which fills the processor's caches.
+type load struct {
+	ring                                   *ring
+	open, finish, connection, batch, block []operation
+}
+
+func newLoad(r *ring, s *site) (*load, error) {
+	memory, err := mapped[loadMemory](-1, 0, 1)
+	if err != nil {
+		return nil, err
+	}
+	m := &memory[0]
+	binary.NativeEndian.PutUint16(m.target[0:], unix.AF_INET)
+	binary.BigEndian.PutUint16(m.target[2:], s.target().Port())
+	copy(m.target[4:], s.target().Addr().AsSlice())
+	transfer := func(from, to int32, size uint32) []operation {
+		return []operation{
+			{code: opSend, flags: fixedFile, fd: from, address: addressOf(&m.sent), length: size, msgFlags: unix.MSG_WAITALL},
+			{code: opReceive, flags: fixedFile, fd: to, address: addressOf(&m.received), length: size, msgFlags: unix.MSG_WAITALL},
+		}
+	}
+	l := &load{ring: r}
+	l.open = inOrder([]operation{
+		{code: opSocket, fd: unix.AF_INET, offset: unix.SOCK_STREAM, slot: clientSlot + 1},
+		{code: opConnect, flags: fixedFile, fd: clientSlot, address: addressOf(&m.target), offset: unix.SizeofSockaddrInet4},
+		{code: opAccept, fd: int32(s.listener), slot: serverSlot + 1},
+	})
+	l.finish = inOrder([]operation{{code: opClose, slot: serverSlot + 1}, {code: opClose, slot: clientSlot + 1}})
+	l.connection = inOrder(l.open, transfer(clientSlot, serverSlot, messageBytes), transfer(serverSlot, clientSlot, messageBytes), l.finish)
+	l.batch = inOrder(slices.Repeat(l.connection, batchSize))
+	// Both ends work at the same time, because a block is larger than the sockets' buffers.
+	l.block = transfer(serverSlot, clientSlot, blockBytes)
+	return l, nil
+}
+
+// inOrder joins lists of operations, and makes each operation wait for the one before.
+func inOrder(lists ...[]operation) []operation {
+	all := slices.Concat(lists...)
+	for i := range len(all) - 1 {
+		all[i].flags |= linked
+	}
+	return all
+}
+
+// repeat runs a list once without timing it, and then returns the times of n more runs.
+func (l *load) repeat(list []operation, n int) ([]time.Duration, error) {
+	times := make([]time.Duration, 1+n)
+	for i := range times {
+		var err error
+		if times[i], err = l.ring.run(list); err != nil {
+			return nil, err
+		}
+	}
+	return times[1:], nil
+}
+
+// connect adds the mean time of connections that follow each other without a pause.
+func (l *load) connect(to *samples) error {
+	times, err := l.repeat(l.batch, batches)
+	to.connection = append(to.connection, sum(times)/(batches*batchSize))
+	return err
+}
+
+// connectSingly adds the time of each of some connections.
+func (l *load) connectSingly(to *samples) error {
+	if _, err := l.ring.run(l.batch); err != nil {
+		return err
+	}
+	times, err := l.repeat(l.connection, singles)
+	to.single = append(to.single, times...)
+	return err
+}
+
+// stream adds the mean time of a block from the server. The connection is a new one, so that
+// the buffers that the kernel has chosen for one connection do not decide the result.
+func (l *load) stream(to *samples) error {
+	if _, err := l.ring.run(l.open); err != nil {
+		return err
+	}
+	times, err := l.repeat(l.block, blocks)
 	if err != nil {
 		return err
 	}
-	go func() {
-		_, _ = io.Copy(io.Discard, in) // its end is all that counts
-		_ = listener.Close()           // ends Accept, which reports it
-	}()
-	for {
-		conn, err := listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		go answer(conn)
-	}
-}
-
-// answer answers requests of one client until it hangs up.
-func answer(conn net.Conn) {
-	defer conn.Close() //nolint:errcheck // no data is lost
-	lines := bufio.NewReaderSize(conn, 512)
-	for {
-		line, err := lines.ReadSlice('\n')
-		if err != nil {
-			return
-		}
-		if len(line) > 2 {
-			continue
-		}
-		if _, err := io.WriteString(conn, response); err != nil {
-			return
-		}
-	}
-}
-
-// takeOrders runs loads until its input ends.
-func takeOrders(ctx context.Context, in io.Reader, out io.Writer) error {
-	orders, answers := json.NewDecoder(in), json.NewEncoder(out)
-	for {
-		var l load
-		if err := orders.Decode(&l); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := answers.Encode(l.run(ctx)); err != nil {
-			return err
-		}
-	}
-}
-
-// run sends requests one after the other from every client.
-func (l load) run(ctx context.Context) loadResult {
-	ctx, cancel := context.WithTimeout(ctx, l.For)
-	defer cancel()
-	var answered atomic.Int64
-	begin := time.Now()
-	var work sync.WaitGroup
-	for range l.Clients {
-		work.Go(func() {
-			for ctx.Err() == nil {
-				if conn, err := net.DialTimeout("tcp", l.Target.String(), requestTimeout); err == nil && errors.Join(ask(conn), conn.Close()) == nil {
-					answered.Add(1)
-				}
-			}
-		})
-	}
-	work.Wait()
-	r := loadResult{Requests: int(answered.Load()), Took: time.Since(begin)}
-	if r.Requests == 0 {
-		r.Fault = "no request was answered"
-	}
-	return r
-}
-
-// requestTimeout is far above every round trip and bounds a lost packet's.
-const requestTimeout = 2 * time.Second
-
-func ask(conn net.Conn) error {
-	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
-		return err
-	}
-	if _, err := io.WriteString(conn, request); err != nil {
-		return err
-	}
-	var buf [len(response)]byte
-	_, err := io.ReadFull(conn, buf[:])
+	to.block = append(to.block, sum(times)/blocks)
+	_, err = l.ring.run(l.finish)
 	return err
+}
+
+func sum(times []time.Duration) (total time.Duration) {
+	for _, t := range times {
+		total += t
+	}
+	return total
 }

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command proxier measures muster-proxier beside kube-proxy, in its mode
-// nftables: how fast the kernel follows the API, what that costs, and how
-// fast connections are. Both are the real programs, run one after the
-// other in one lab machine, each in a new network namespace, against an API
-// server in that machine which serves them the same objects from memory. It
-// prints what it found and, with -out, puts it into a section of a Markdown
-// file. Nothing in here asserts a time.
+// Command proxier measures muster-proxier beside kube-proxy. Both are the real
+// programs. They run in one lab machine, each in a new network namespace,
+// against an API server in that machine which serves them the same objects
+// from memory. It prints what it found and, with -out, puts it into two
+// sections of a Markdown file. Nothing in here asserts a time.
 //
-// The same program is what runs inside the machine: as node it measures one
-// contender, as pods and client it is the hosts around it.
+// The part `updates` measures how fast the kernel follows the API, and what
+// that costs. The part `traffic` measures connections through the rules that
+// the programs have written. -only selects one part.
+//
+// The same program runs inside the machine: as node it measures the updates of
+// one contender, and as traffic the connections through all of them.
 package main
 
 import (
@@ -21,13 +23,11 @@ import (
 )
 
 func main() {
-	os.Exit(program.Main("bench", func(ctx context.Context, args []string, out, errOut io.Writer) error {
-		return run(ctx, args, os.Stdin, out, errOut)
-	}))
+	os.Exit(program.Main("bench", run))
 }
 
 // run is the program.
-func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) error {
+func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	role := ""
 	if len(args) > 0 {
 		role = args[0]
@@ -35,10 +35,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	switch role {
 	case "node":
 		return measureNode(ctx, args[1:], out, errOut)
-	case "pods":
-		return servePods(ctx, in)
-	case "client":
-		return takeOrders(ctx, in, out)
+	case "traffic":
+		return measureTraffic(ctx, args[1:], out, errOut)
 	}
 	return operate(ctx, args, out, errOut)
 }

@@ -32,8 +32,6 @@ const (
 	// minSyncPeriod is a second), so that no change waits for another.
 	changePause = 1200 * time.Millisecond
 	restTime    = 10 * time.Second
-	loadTime    = 3 * time.Second
-	loadClients = 4
 	// quietCPU is what a contender may use of the core and count as being at
 	// rest.
 	quietCPU  = 0.02
@@ -47,7 +45,6 @@ type session struct {
 	bound     time.Duration // of each measurement
 	api       *api
 	eye       eye
-	network   *network
 	process   *process
 	programs  string
 	dir       string
@@ -72,12 +69,14 @@ func measureNode(ctx context.Context, args []string, out, errOut io.Writer) (err
 	}
 	s.who = contender(*who)
 	s.result = result{Contender: s.who, Services: s.cluster.services}
-	s.cluster.created = time.Now().Add(-time.Hour).Truncate(time.Second)
-	if err := s.open(ctx); err != nil {
+	if err := nodeLinks(); err != nil {
+		return fmt.Errorf("give the node its address: %w", err)
+	}
+	if err := s.open(); err != nil {
 		return errors.Join(err, s.close())
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	steps := []func(context.Context) error{s.cold, s.settle, s.change, s.rolling, s.settle, s.rest, s.memory, s.data}
+	steps := []func(context.Context) error{s.quiet, s.cold, s.settle, s.change, s.rolling, s.settle, s.rest, s.memory}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -91,7 +90,7 @@ func (s *session) say(format string, args ...any) {
 }
 
 // open prepares everything but the contender.
-func (s *session) open(ctx context.Context) (err error) {
+func (s *session) open() error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -100,9 +99,7 @@ func (s *session) open(ctx context.Context) (err error) {
 	if s.dir, err = os.MkdirTemp("", "bench-"); err != nil {
 		return err
 	}
-	if s.network, err = newNetwork(ctx); err != nil {
-		return err
-	}
+	s.cluster.created = time.Now().Add(-time.Hour).Truncate(time.Second)
 	for i := range s.cluster.services {
 		s.serving = append(s.serving, initial(i))
 	}
@@ -110,10 +107,8 @@ func (s *session) open(ctx context.Context) (err error) {
 	if s.api, err = newAPI(s.cluster); err != nil {
 		return err
 	}
-	if s.eye, err = openEye(s.who); err != nil {
-		return err
-	}
-	return s.quiet(ctx)
+	s.eye, err = openEye(s.who)
+	return err
 }
 
 // quiet waits until the machine is idle: the kernel takes what the contender
@@ -156,9 +151,6 @@ func (s *session) close() error {
 	}
 	if s.eye != nil {
 		faults = append(faults, s.eye.close())
-	}
-	if s.network != nil {
-		faults = append(faults, s.network.stop())
 	}
 	return errors.Join(append(faults, os.RemoveAll(s.dir))...)
 }

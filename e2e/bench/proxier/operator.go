@@ -30,17 +30,27 @@ type options struct {
 	lab   string
 	bound time.Duration
 	runs  int
+	only  part // empty for both
 }
+
+// part is a part of the benchmark that has its own section.
+type part string
+
+const (
+	updatesPart part = "updates"
+	trafficPart part = "traffic"
+)
 
 func parse(args []string, errOut io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("proxier", flag.ContinueOnError)
 	flags.SetOutput(errOut)
-	sizes := flags.String("sizes", "1000,5000,50000", "numbers of Services")
-	flags.StringVar(&o.out, "out", "", "Markdown file whose proxier section is replaced (docs/benchmarks.md)")
+	sizes := flags.String("sizes", "1000,5000,50000", "numbers of Services, for updates")
+	only := flags.String("only", "", "measure one part: updates or traffic")
+	flags.StringVar(&o.out, "out", "", "Markdown file whose sections are replaced (docs/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "bench-proxier", "name of the lab; one of that name is removed first")
 	flags.DurationVar(&o.bound, "bound", 10*time.Minute, "how long each measurement may take")
-	flags.IntVar(&o.runs, "runs", 3, "of each program at each size")
+	flags.IntVar(&o.runs, "runs", 3, "of each program at each size, for updates")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -50,6 +60,10 @@ func parse(args []string, errOut io.Writer) (options, error) {
 			return o, fmt.Errorf("-sizes: %q: not a number from 2 to 50000", text)
 		}
 		o.sizes = append(o.sizes, n)
+	}
+	o.only = part(*only)
+	if !slices.Contains([]part{"", updatesPart, trafficPart}, o.only) {
+		return o, fmt.Errorf("-only: %q: want %s or %s", o.only, updatesPart, trafficPart)
 	}
 	if o.runs < 1 {
 		return o, errors.New("want -runs of at least 1")
@@ -69,6 +83,8 @@ const (
 	programsDir = "/opt/bench"
 	// peerServices is the largest size of kube-proxy.
 	peerServices = 5000
+	// connTabBits sizes the connection table of IPVS as muster does on a host with this memory.
+	connTabBits = 17
 	// patience is how long the lab itself may take.
 	patience = 5 * time.Minute
 )
@@ -76,6 +92,8 @@ const (
 // operator measures from outside of the machine.
 type operator struct {
 	options
+	where    document.Place
+	results  io.Writer
 	progress io.Writer
 	start    time.Time
 	lab      *lab.Lab
@@ -83,13 +101,12 @@ type operator struct {
 
 // operate is the program outside of the machine.
 func operate(ctx context.Context, args []string, out, errOut io.Writer) error {
-	o := &operator{progress: errOut, start: time.Now()}
+	o := &operator{results: out, progress: errOut, start: time.Now()}
 	var err error
 	if o.options, err = parse(args, errOut); err != nil {
 		return err
 	}
-	where, err := document.Here(ctx)
-	if err != nil {
+	if o.where, err = document.Here(ctx); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "muster-bench-")
@@ -101,25 +118,17 @@ func operate(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err := build(ctx, dir); err != nil {
 		return err
 	}
-	all, err := o.measure(ctx, dir)
-	if err != nil {
-		return err
-	}
-	section, err := render(where, o.options, all)
-	if err != nil {
-		return err
-	}
-	return document.Section{Name: "proxier", By: "e2e/bench/proxier", Headlines: headlines(all)}.Publish(out, o.out, section)
+	return o.measure(ctx, dir)
 }
 
 func (o *operator) say(format string, args ...any) {
 	fmt.Fprintf(o.progress, "%7.1fs  %s\n", time.Since(o.start).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// measure does everything in one machine, the sizes and contenders in turn.
-func (o *operator) measure(ctx context.Context, dir string) (all []result, err error) {
+// measure does everything in one machine.
+func (o *operator) measure(ctx context.Context, dir string) (err error) {
 	if err := lab.Down(ctx, o.options.lab); err != nil {
-		return nil, fmt.Errorf("remove an earlier lab %s: %w", o.options.lab, err)
+		return fmt.Errorf("remove an earlier lab %s: %w", o.options.lab, err)
 	}
 	defer func() {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
@@ -127,8 +136,22 @@ func (o *operator) measure(ctx context.Context, dir string) (all []result, err e
 		err = errors.Join(err, lab.Down(ending, o.options.lab))
 	}()
 	if err := o.up(ctx, dir); err != nil {
-		return nil, err
+		return err
 	}
+	if o.only != trafficPart {
+		if err := o.updates(ctx); err != nil {
+			return err
+		}
+	}
+	if o.only == updatesPart {
+		return nil
+	}
+	return o.traffic(ctx)
+}
+
+// updates measures the sizes and contenders in turn, and publishes the section.
+func (o *operator) updates(ctx context.Context) error {
+	var all []result
 	for _, size := range slices.Repeat(o.sizes, o.runs) {
 		for _, who := range []contender{muster, kubeNFT} {
 			if who != muster && size > peerServices {
@@ -136,12 +159,30 @@ func (o *operator) measure(ctx context.Context, dir string) (all []result, err e
 			}
 			r, err := o.node(ctx, who, size)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			all = append(all, r)
 		}
 	}
-	return all, nil
+	section, err := render(o.where, o.options, all)
+	if err != nil {
+		return err
+	}
+	return document.Section{Name: "proxier", By: "e2e/bench/proxier", Headlines: headlines(all)}.Publish(o.results, o.out, section)
+}
+
+// traffic measures connections through all contenders, and publishes the section.
+func (o *operator) traffic(ctx context.Context) error {
+	o.say("traffic, %d Services", peerServices)
+	var runs trafficRuns
+	if err := o.inMachine(ctx, &runs, programsDir+"/bench", "traffic", "-bound", o.bound.String()); err != nil {
+		return fmt.Errorf("traffic: %w", err)
+	}
+	section, err := runs.render(o.where)
+	if err != nil {
+		return err
+	}
+	return document.Section{Name: "traffic", By: "e2e/bench/proxier", Headlines: runs.headlines()}.Publish(o.results, o.out, section)
 }
 
 // up starts the machine and uploads the programs.
@@ -160,6 +201,9 @@ func (o *operator) up(ctx context.Context, dir string) (err error) {
 	if _, err := o.lab.Run(ctx, machine, "systemctl is-system-running --wait >/dev/null || true"); err != nil {
 		return err
 	}
+	if _, err := o.lab.Run(ctx, machine, fmt.Sprintf("modprobe -r ip_vs && modprobe ip_vs conn_tab_bits=%d", connTabBits)); err != nil {
+		return err
+	}
 	return o.lab.Unpack(ctx, machine, programsDir, func(w *tar.Writer) error { return w.AddFS(os.DirFS(filepath.Join(dir, "send"))) })
 }
 
@@ -167,20 +211,28 @@ func (o *operator) up(ctx context.Context, dir string) (err error) {
 func (o *operator) node(ctx context.Context, who contender, services int) (result, error) {
 	r := result{Contender: who, Services: services}
 	o.say("%s, %d Services", who, services)
+	err := o.inMachine(ctx, &r, "unshare", "--net", programsDir+"/bench", "node", "-contender", string(who),
+		"-services", strconv.Itoa(services), "-bound", o.bound.String())
+	if err != nil {
+		return r, fmt.Errorf("%s with %d Services: %w", who, services, err)
+	}
+	return r, nil
+}
+
+// inMachine runs a command in the machine, and decodes the JSON that it prints.
+func (o *operator) inMachine(ctx context.Context, into any, args ...string) error {
 	ssh, err := o.lab.SSH(machine)
 	if err != nil {
-		return r, err
+		return err
 	}
-	args := []string{"unshare", "--net", programsDir + "/bench", "node", "-contender", string(who),
-		"-services", strconv.Itoa(services), "-bound", o.bound.String()}
 	var out bytes.Buffer
 	command := exec.CommandContext(ctx, ssh[0], append(ssh[1:], args...)...)
 	command.Stdout, command.Stderr = &out, o.progress
 	if err := command.Run(); err != nil {
-		return r, fmt.Errorf("%s with %d Services: %w", who, services, err)
+		return err
 	}
-	if err := json.Unmarshal(out.Bytes(), &r); err != nil {
-		return r, fmt.Errorf("read what the machine measured: %w in %.200q", err, out.Bytes())
+	if err := json.Unmarshal(out.Bytes(), into); err != nil {
+		return fmt.Errorf("read what the machine measured: %w in %.200q", err, out.Bytes())
 	}
-	return r, nil
+	return nil
 }

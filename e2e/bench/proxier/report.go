@@ -42,7 +42,6 @@ func measurements() []measurement {
 		{"peak of its cgroup, MB", 0, func(r result) float64 { return float64(r.PeakMemory) / 1e6 }},
 		{fmt.Sprintf("CPU time for %d changes, %s apart, ms", rollingEndpoints, rollingPause), 0, func(r result) float64 { return ms(r.RollingCPU) }},
 		{"CPU time at rest, ms per s", 0, func(r result) float64 { return ms(r.RestCPU) / restTime.Seconds() }},
-		{"connections to a ClusterIP per s", 0, func(r result) float64 { return r.Data.rate() }},
 	}
 }
 

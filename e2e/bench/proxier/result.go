@@ -16,5 +16,4 @@ type result struct {
 	RestCPU    time.Duration // in restTime
 	PeakRSS    uint64
 	PeakMemory uint64 // of the contender and what it started, page cache included
-	Data       loadResult
 }

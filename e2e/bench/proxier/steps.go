@@ -72,9 +72,3 @@ func (s *session) memory(context.Context) (err error) {
 	s.say("memory: %d MiB at most, %d MiB with what it started", s.result.PeakRSS>>20, s.result.PeakMemory>>20)
 	return err
 }
-
-// data sends requests from the client.
-func (s *session) data(context.Context) (err error) {
-	s.result.Data, err = s.network.client.order(load{Target: netip.AddrPortFrom(vip(0), servicePort), Clients: loadClients, For: loadTime})
-	return err
-}

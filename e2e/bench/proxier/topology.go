@@ -3,49 +3,126 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
-	"syscall"
+	"runtime"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
 )
 
 // gateway is the node's end of every cable.
 func gateway() netip.Addr { return netip.AddrFrom4([4]byte{169, 254, 0, 1}) }
 
-// network is what is around this network namespace, which is the node: a
-// link with the node's address, and two hosts on cables, one with the pods
-// that answer and one with a client. Both end with ctx.
-type network struct {
-	pods   *worker
-	client *worker
+// sources are the addresses from which the client connects. They are in podRange.
+func sources() netip.Prefix { return netip.MustParsePrefix("10.254.0.0/16") }
+
+// site is the network of one contender: a node, and two hosts on cables to it.
+// One has the endpoints of the first Service, the other the client. Each is a
+// network namespace, and lasts as long as this process.
+type site struct {
+	who      contender
+	node     netns.NsHandle
+	client   netns.NsHandle
+	routes   *netlink.Handle // of the client
+	source   netip.Addr      // of the client's next connections
+	listener int             // of the endpoints
 }
 
-func newNetwork(ctx context.Context) (*network, error) {
-	if err := nodeLinks(); err != nil {
+func newSite(who contender) (*site, error) {
+	s := &site{who: who, source: sources().Addr()}
+	var pods netns.NsHandle
+	for _, ns := range []*netns.NsHandle{&s.node, &s.client, &pods} {
+		err := onThread(func() (err error) {
+			*ns, err = netns.New()
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("make a network namespace: %w", err)
+		}
+	}
+	if err := inside(s.node, nodeLinks); err != nil {
 		return nil, fmt.Errorf("give the node its address: %w", err)
 	}
-	n := &network{}
-	var err error
-	if n.pods, err = newWorker(ctx, "pods", initial(0)...); err != nil {
-		return nil, err
+	if err := inside(s.node, func() error { return plug("pods", pods, initial(0)...) }); err != nil {
+		return nil, fmt.Errorf("plug in the endpoints: %w", err)
 	}
-	if n.client, err = newWorker(ctx, "client", clientAddr()); err != nil {
-		return nil, errors.Join(err, n.pods.stop())
+	if err := inside(s.node, s.plugClient); err != nil {
+		return nil, fmt.Errorf("plug in the client: %w", err)
 	}
-	return n, nil
+	if err := inside(pods, s.listen); err != nil {
+		return nil, fmt.Errorf("listen at the endpoints: %w", err)
+	}
+	return s, nil
 }
 
-func (n *network) stop() error { return errors.Join(n.pods.stop(), n.client.stop()) }
+// onThread runs f on a thread that ends afterwards, so f may change its namespace and priority.
+func onThread(f func() error) error {
+	done := make(chan error, 1)
+	go func() {
+		runtime.LockOSThread()
+		done <- f()
+	}()
+	return <-done
+}
 
+// inside runs f in a network namespace. Sockets and child processes that f creates stay there.
+func inside(ns netns.NsHandle, f func() error) error {
+	return onThread(func() error {
+		if err := netns.Set(ns); err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+// target is where the client connects.
+func (s *site) target() netip.AddrPort {
+	if s.who == direct {
+		return netip.AddrPortFrom(podAddr(0, 0, 0), endpointPort)
+	}
+	return netip.AddrPortFrom(vip(0), servicePort)
+}
+
+// listen opens the endpoints' port. Its connections end with a reset: connection tracking
+// and IPVS forget them after 10 seconds instead of 120, and no socket stays in TIME_WAIT.
+func (s *site) listen() (err error) {
+	if s.listener, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0); err != nil {
+		return err
+	}
+	return errors.Join(
+		unix.SetsockoptLinger(s.listener, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}),
+		unix.Bind(s.listener, &unix.SockaddrInet4{Port: endpointPort}),
+		unix.Listen(s.listener, unix.SOMAXCONN))
+}
+
+// plugClient connects the client to this namespace, and gives it all of sources.
+func (s *site) plugClient() (err error) {
+	if err := plug("client", s.client, clientAddr()); err != nil {
+		return err
+	}
+	if s.routes, err = netlink.NewHandleAt(s.client, unix.NETLINK_ROUTE); err != nil {
+		return err
+	}
+	const loopback = 1 // LOOPBACK_IFINDEX
+	all := &net.IPNet{IP: sources().Addr().AsSlice(), Mask: net.CIDRMask(sources().Bits(), 32)}
+	return errors.Join(
+		netlink.RouteAdd(&netlink.Route{Dst: all, Gw: clientAddr().AsSlice()}),
+		s.routes.RouteAdd(&netlink.Route{Dst: all, LinkIndex: loopback, Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: netlink.SCOPE_HOST}))
+}
+
+// nextSource gives the client another address. With only one, its ports would repeat within
+// seconds, and new connections would meet the entries of old ones.
+func (s *site) nextSource() error {
+	s.source = s.source.Next()
+	return s.routes.RouteReplace(&netlink.Route{Gw: gateway().AsSlice(), Src: s.source.AsSlice()})
+}
+
+// nodeLinks gives this namespace a link with the node's address.
 func nodeLinks() error {
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
@@ -68,73 +145,16 @@ func nodeLinks() error {
 	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o600)
 }
 
-// worker is this program as another host: it works in a network namespace of
-// its own, takes orders on its standard input and answers on its output.
-type worker struct {
-	command *exec.Cmd
-	orders  io.WriteCloser
-	answers *json.Decoder
-}
-
-// newWorker starts a host and plugs it in.
-func newWorker(ctx context.Context, role string, addrs ...netip.Addr) (*worker, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	w := &worker{command: exec.CommandContext(ctx, self, role)}
-	w.command.Stderr = os.Stderr
-	w.command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	answers, err := w.command.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	w.answers = json.NewDecoder(answers)
-	if w.orders, err = w.command.StdinPipe(); err != nil {
-		return nil, err
-	}
-	if err := w.command.Start(); err != nil {
-		return nil, fmt.Errorf("start host %s: %w", role, err)
-	}
-	if err := plug(role, w.command.Process.Pid, addrs); err != nil {
-		return nil, errors.Join(fmt.Errorf("plug in host %s: %w", role, err), w.stop())
-	}
-	return w, nil
-}
-
-// order has the worker do something and decodes its answer.
-func (w *worker) order(what load) (loadResult, error) {
-	var r loadResult
-	if err := json.NewEncoder(w.orders).Encode(what); err != nil {
-		return r, fmt.Errorf("order a load: %w", err)
-	}
-	if err := w.answers.Decode(&r); err != nil {
-		return r, fmt.Errorf("hear of a load: %w", err)
-	}
-	if r.Fault != "" {
-		return r, fmt.Errorf("load %s: %s", what.Target, r.Fault)
-	}
-	return r, nil
-}
-
-// stop ends the worker, which ends when its input does.
-func (w *worker) stop() error { return errors.Join(w.orders.Close(), w.command.Wait()) }
-
-// plug gives the namespace of a process addresses, and a cable to this one.
-func plug(name string, pid int, addrs []netip.Addr) error {
-	cable := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: "eth0", PeerNamespace: netlink.NsPid(pid)}
+// plug gives a namespace addresses, and a cable to this one.
+func plug(name string, ns netns.NsHandle, addrs ...netip.Addr) error {
+	cable := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: "eth0", PeerNamespace: netlink.NsFd(ns)}
 	if err := netlink.LinkAdd(cable); err != nil {
 		return err
 	}
 	if err := errors.Join(netlink.AddrAdd(cable, whole(gateway())), netlink.LinkSetUp(cable)); err != nil {
 		return err
 	}
-	ns, err := netns.GetFromPid(pid)
-	if err != nil {
-		return err
-	}
-	defer ns.Close() //nolint:errcheck // only a reference
-	there, err := netlink.NewHandleAt(ns)
+	there, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
