@@ -46,21 +46,21 @@
 //
 //	set            key              read by                    example
 //	owned          tuple            answers, hide, stray       10.96.0.10 . udp . 53
-//	frontends      tuple            mark-in, nat-in, nat-out,  10.96.0.10 . udp . 53
-//	                                refuse
+//	frontends      tuple            mark-new, nat-in,          10.96.0.10 . udp . 53
+//	                                nat-out, refuse
 //	capture        tuple            capture, capture-out,      203.0.113.7 . tcp . 443
 //	                                stray
-//	masquerade     tuple            mark-in, mark-own          192.0.2.11 . tcp . 30080
+//	masquerade     tuple            mark-new, mark-own         192.0.2.11 . tcp . 30080
 //	drop           tuple            refuse                     10.96.0.20 . tcp . 80
-//	refused        tuple            mark-in, refuse            10.96.0.30 . tcp . 80
+//	refused        tuple            mark-new, refuse           10.96.0.30 . tcp . 80
 //	restricted     tuple            ranges                     203.0.113.7 . tcp . 443
 //	allowed        tuple . source   ranges                     203.0.113.7 . tcp . 443 . 198.51.100.0/24
 //	split (map)    tuple            nat-in, nat-out            203.0.113.7 . tcp . 443 : 10.96.0.40 . 443
 //	targets        tuple            capture-out, refuse        10.96.0.40 . tcp . 443
 //	hairpin        source . dest    postrouting                10.244.1.5 . 10.244.1.5
-//	external       address          mark-in                    203.0.113.7
-//	service-cidrs  prefix           mark-in, refuse            10.96.0.0/12
-//	pod-cidrs      prefix           mark-in                    10.244.0.0/16
+//	external       address          mark-new                   203.0.113.7
+//	service-cidrs  prefix           mark-new, refuse           10.96.0.0/12
+//	pod-cidrs      prefix           mark-new                   10.244.0.0/16
 //	inside         prefix           nat-in                     10.244.0.0/16
 //	settled        prefix           nat-in, nat-out            10.96.0.0/12
 //

@@ -82,10 +82,11 @@ func newRules(o Options) rules {
 //	chain ranges      { ct state new TUPLE @restricted TUPLE . saddr != @allowed drop }
 //	chain ranges-in   { jump ranges }
 //	chain ranges-out  { jump ranges }
-//	chain mark-in     { ct state new TUPLE @refused goto turn-away
-//	                    ct state new daddr @external TUPLE != @frontends fib daddr . iif oif exists goto turn-away
-//	                    ct state new TUPLE @masquerade meta mark set mark | 0x4000
-//	                    ct state new daddr @service-cidrs not POD meta mark set mark | 0x4000 }
+//	chain mark-new    { TUPLE @refused goto turn-away
+//	                    daddr @external TUPLE != @frontends fib daddr . iif oif exists goto turn-away
+//	                    TUPLE @masquerade meta mark set mark | 0x4000
+//	                    daddr @service-cidrs not POD meta mark set mark | 0x4000 }
+//	chain mark-in     { ct state new jump mark-new }
 //	chain mark-own    { mark & 0x1000 meta mark set mark & ~0x1000
 //	                    ct state new TUPLE @masquerade meta mark set mark | 0x4000 }
 //	chain capture     { TUPLE @capture meta mark set mark | 0x1000 }
@@ -145,16 +146,18 @@ func (r rules) chains() []chain {
 		{name: "ranges", rules: both(outOfRange)},
 		{name: "ranges-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityRanges, rules: newGoTo("ranges")},
 		{name: "ranges-out", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityRanges, rules: newGoTo("ranges")},
-		{name: "mark-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityMark, rules: slices.Concat(
+		{name: "mark-new", rules: slices.Concat(
 			both(func(f ipFamily) []expr.Any {
-				return join(isNew(), f.is(), f.tuple(), f.in(proxier.SetRefused), verdict(expr.VerdictGoto, "turn-away"))
+				return join(f.is(), f.tuple(), f.in(proxier.SetRefused), verdict(expr.VerdictGoto, "turn-away"))
 			}),
 			both(goingBack),
 			both(r.fromAnywhere),
 			both(r.fromOutside))},
+		// Every packet that the host receives passes this chain.
+		{name: "mark-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityMark, rules: newGoTo("mark-new")},
 		{name: "mark-own", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityMark, rules: append(
 			[][]expr.Any{uncapture()},
-			both(r.fromAnywhere)...)},
+			both(func(f ipFamily) []expr.Any { return join(isNew(), r.fromAnywhere(f)) })...)},
 		{name: captureChain, kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityCapture, rules: both(captured)},
 		// In a chain of this type, a changed mark causes a new routing decision.
 		{name: captureOutChain, kind: nftables.ChainTypeRoute, hook: nftables.ChainHookOutput, priority: priorityCapture,
@@ -208,7 +211,7 @@ func keep() [][]expr.Any {
 // goingBack refuses packets that a router sent here because this node announces
 // the address, and that this node would send back to the router.
 func goingBack(f ipFamily) []expr.Any {
-	return join(isNew(), f.is(), f.destination(), f.in(proxier.SetExternal), f.tuple(), f.notIn(proxier.SetFrontends),
+	return join(f.is(), f.destination(), f.in(proxier.SetExternal), f.tuple(), f.notIn(proxier.SetFrontends),
 		leavesWhereItCame(), verdict(expr.VerdictGoto, "turn-away"))
 }
 
@@ -239,7 +242,7 @@ func stray(f ipFamily) []expr.Any {
 
 // fromAnywhere masquerades clients of external frontends.
 func (r rules) fromAnywhere(f ipFamily) []expr.Any {
-	return join(isNew(), f.is(), f.tuple(), f.in(proxier.SetMasquerade), addMark(r.masquerade))
+	return join(f.is(), f.tuple(), f.in(proxier.SetMasquerade), addMark(r.masquerade))
 }
 
 // fromHere masquerades the host's own connections that were redirected to the
@@ -252,9 +255,9 @@ func (r rules) fromHere(f ipFamily) []expr.Any {
 // might take another route.
 func (r rules) fromOutside(f ipFamily) []expr.Any {
 	if r.masqueradeAll {
-		return join(isNew(), f.is(), f.destination(), f.in(proxier.SetServiceCIDRs), addMark(r.masquerade))
+		return join(f.is(), f.destination(), f.in(proxier.SetServiceCIDRs), addMark(r.masquerade))
 	}
-	toService := join(isNew(), f.is(), f.destination(), f.in(proxier.SetServiceCIDRs))
+	toService := join(f.is(), f.destination(), f.in(proxier.SetServiceCIDRs))
 	if r.local.ByInterface() {
 		return join(toService, r.inside(f, false), addMark(r.masquerade))
 	}
