@@ -77,8 +77,8 @@ type waitArgs struct {
 const (
 	ringEntries = 256
 	ringSlots   = 2
-	// ringPatience is far above the time of any list of operations.
-	ringPatience = 5 * time.Second
+	// ringPatience allows for a lost SYN, which costs a second, in each connection of a batch.
+	ringPatience = 30 * time.Second
 )
 
 // ring runs many operations on sockets with one system call. In a lab machine a system call takes

@@ -20,7 +20,6 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
 )
 
@@ -45,7 +44,7 @@ type samples struct {
 
 // trafficRun is the result of one contender in one run.
 type trafficRun struct {
-	Connection, Block time.Duration // medians
+	Connection, Block []time.Duration // one for each round
 	P99               time.Duration
 }
 
@@ -54,7 +53,7 @@ type trafficRuns map[contender][]trafficRun
 
 func (s samples) summary() trafficRun {
 	sorted := slices.Sorted(slices.Values(s.single))
-	return trafficRun{Connection: document.Median(s.connection), Block: document.Median(s.block), P99: sorted[len(sorted)*99/100]}
+	return trafficRun{Connection: s.connection, Block: s.block, P99: sorted[len(sorted)*99/100]}
 }
 
 // measureTraffic is the program inside the machine, in its first network namespace.
@@ -100,7 +99,7 @@ func enlargeConntrack() error {
 		os.WriteFile("/proc/sys/net/netfilter/nf_conntrack_max", []byte("1048576"), 0o600))
 }
 
-// leaveRules runs the contender until it is at rest, and kills it. Its rules stay in the kernel,
+// leaveRules runs the contender until its rules are complete, and kills it. Its rules stay in the kernel,
 // and its periodic work cannot fall into the slices of others.
 func (s *session) leaveRules(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -116,6 +115,9 @@ func (s *session) leaveRules(ctx context.Context) (err error) {
 	}
 	if err := s.cold(ctx); err != nil {
 		return err
+	}
+	if s.who == kubeIPVS { // its next pass changes nothing, and is long
+		return nil
 	}
 	return s.settle(ctx)
 }
@@ -193,13 +195,11 @@ func (t *turns) run(ctx context.Context, length time.Duration) ([]samples, error
 
 // round gives each site one slice of each kind, in random order.
 func (t *turns) round(all []samples) error {
-	for _, s := range t.sites {
-		if err := s.nextSource(); err != nil {
-			return fmt.Errorf("%s: change the client's address: %w", s.who, err)
-		}
-	}
 	for _, slice := range []func(*load, *samples) error{(*load).connect, (*load).connectSingly, (*load).stream} {
 		for _, i := range rand.Perm(len(t.sites)) {
+			if err := t.sites[i].nextSource(); err != nil {
+				return fmt.Errorf("%s: change the client's address: %w", t.sites[i].who, err)
+			}
 			if err := netns.Set(t.sites[i].client); err != nil {
 				return err
 			}

@@ -55,7 +55,7 @@ func TestLoadReachesEndpoint(t *testing.T) {
 	if len(got.connection) != rounds || len(got.block) != rounds || len(got.single) != rounds*singles {
 		t.Errorf("%d rates, %d blocks and %d single connections", len(got.connection), len(got.block), len(got.single))
 	}
-	if r := got.summary(); r.Connection <= 0 || r.Block <= 0 || r.P99 <= 0 {
+	if r := got.summary(); r.Connection[0] <= 0 || r.Block[0] <= 0 || r.P99 <= 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -69,13 +69,13 @@ func TestRefusedConnectionIsAnError(t *testing.T) {
 	}
 }
 
-func TestSummary(t *testing.T) {
-	s := samples{connection: []time.Duration{90, 1, 2}, block: []time.Duration{5, 70, 6}}
+func TestPercentile(t *testing.T) {
+	var s samples
 	for i := range time.Duration(1000) {
 		s.single = append(s.single, 999-i)
 	}
-	if got, want := s.summary(), (trafficRun{Connection: 2, Block: 6, P99: 990}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	if got := s.summary().P99; got != 990 {
+		t.Errorf("got %d, want 990", got)
 	}
 }
 
@@ -83,14 +83,13 @@ func TestTrafficSection(t *testing.T) {
 	const micro = time.Microsecond
 	runs := trafficRuns{}
 	for _, drift := range []time.Duration{100, 110, 95} {
-		for who, r := range map[contender]trafficRun{
+		for who, r := range map[contender]struct{ Connection, P99, Block time.Duration }{
 			muster:   {Connection: 50 * micro, P99: 100 * micro, Block: 1000 * micro},
 			kubeNFT:  {Connection: 40 * micro, P99: 200 * micro, Block: 1000 * micro},
 			kubeIPVS: {Connection: 100 * micro, P99: 125 * micro, Block: 2000 * micro},
 			direct:   {Connection: 25 * micro, P99: 50 * micro, Block: 500 * micro},
 		} {
-			r.Connection = r.Connection * drift / 100
-			runs[who] = append(runs[who], r)
+			runs[who] = append(runs[who], trafficRun{Connection: []time.Duration{r.Connection * drift / 100}, Block: []time.Duration{r.Block}, P99: r.P99})
 		}
 	}
 	out, err := runs.render(document.Place{Cores: 2, Model: "Example CPU", Kernel: "6.12.0", Load: "0.10, 0.20, 0.30", Commit: "0123456789ab"})

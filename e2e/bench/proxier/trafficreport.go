@@ -29,7 +29,7 @@ type trafficSection struct {
 // quantity is a row of both tables.
 type quantity struct {
 	title, timeTitle string
-	time             func(trafficRun) time.Duration
+	times            func(trafficRun) []time.Duration
 	shown            func(seconds float64) float64
 }
 
@@ -37,17 +37,17 @@ func quantities() []quantity {
 	return []quantity{
 		{
 			title: "new connections per s", timeTitle: "time of a new connection",
-			time:  func(r trafficRun) time.Duration { return r.Connection },
+			times: func(r trafficRun) []time.Duration { return r.Connection },
 			shown: func(seconds float64) float64 { return 1 / seconds },
 		},
 		{
 			title: "99th percentile of a connection, µs", timeTitle: "99th percentile of a connection",
-			time:  func(r trafficRun) time.Duration { return r.P99 },
+			times: func(r trafficRun) []time.Duration { return []time.Duration{r.P99} },
 			shown: func(seconds float64) float64 { return seconds * 1e6 },
 		},
 		{
 			title: "throughput of one connection, MB/s", timeTitle: "time to transfer a megabyte",
-			time:  func(r trafficRun) time.Duration { return r.Block },
+			times: func(r trafficRun) []time.Duration { return r.Block },
 			shown: func(seconds float64) float64 { return blockBytes / seconds / 1e6 },
 		},
 	}
@@ -56,15 +56,20 @@ func quantities() []quantity {
 // values returns a contender's figure in each run.
 func (t trafficRuns) values(q quantity, who contender) (all []float64) {
 	for _, r := range t[who] {
-		all = append(all, q.shown(q.time(r).Seconds()))
+		all = append(all, q.shown(document.Median(q.times(r)).Seconds()))
 	}
 	return all
 }
 
-// ratios returns muster's time divided by a peer's, in each run.
+// ratios returns muster's time divided by a peer's, in each run. It compares slices of the same round.
 func (t trafficRuns) ratios(q quantity, peer contender) (all []float64) {
 	for i, r := range t[muster] {
-		all = append(all, q.time(r).Seconds()/q.time(t[peer][i]).Seconds())
+		theirs := q.times(t[peer][i])
+		var rounds []float64
+		for round, ours := range q.times(r) {
+			rounds = append(rounds, ours.Seconds()/theirs[round].Seconds())
+		}
+		all = append(all, document.Median(rounds))
 	}
 	return all
 }
