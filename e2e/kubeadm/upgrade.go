@@ -22,7 +22,7 @@ func (c Cluster) Upgrade(ctx context.Context) (copying time.Duration, err error)
 			return 0, fmt.Errorf("upgrade %s: %w", name, err)
 		}
 	}
-	_, err = c.Run(ctx, Kubectl+"-n kube-system rollout status --timeout=5m daemonset/kube-proxy")
+	_, err = c.Run(ctx, repeated(Kubectl+"-n kube-system rollout status daemonset/kube-proxy"))
 	return copying, err
 }
 
@@ -44,16 +44,21 @@ func (c Cluster) upgradeNode(ctx context.Context, name string) error {
 	if name == plane {
 		upgrade = "kubeadm upgrade apply --yes " + version
 	}
-	wait := Kubectl + "wait --timeout=5m node/" + name
+	wait := "wait node/" + name + " --for=jsonpath={.status.nodeInfo.kubeletVersion}=" + version + " --for=condition=Ready"
 	for _, step := range []struct{ machine, command string }{
-		{name, upgrade + ignoreFlag()},
-		{plane, Kubectl + "drain --ignore-daemonsets " + name},
+		{name, repeated(upgrade + ignoreFlag())},
+		{plane, repeated(Kubectl + "drain --ignore-daemonsets " + name)},
 		{name, "systemctl daemon-reload && systemctl restart kubelet"},
-		{plane, wait + " --for=jsonpath={.status.nodeInfo.kubeletVersion}=" + version + " --for=condition=Ready && " + Kubectl + "uncordon " + name},
+		{plane, repeated(Kubectl+wait) + " && " + repeated(Kubectl+"uncordon "+name)},
 	} {
 		if _, err := c.Lab.Run(ctx, step.machine, step.command); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// repeated runs a command until it succeeds, for five minutes at most. The API server can be away after its kubelet has restarted.
+func repeated(command string) string {
+	return "timeout 300 sh -c 'until " + command + "; do sleep 1; done'"
 }
