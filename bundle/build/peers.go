@@ -23,28 +23,11 @@ func peers(version string) []recipe {
 	if version != release.Version {
 		return nil
 	}
-	const registry = "registry.k8s.io/"
-	controlPlane := func(name string) recipe {
-		return recipe{
-			name: "peer-" + name, version: version, group: bundle.Peer, license: "Apache-2.0",
-			module: "k8s.io/kubernetes@v" + version,
-			makers: []maker{kubernetesBuild(release, program{"kubernetes", kubernetesModule})},
-			image: &image{
-				Ref: registry + name + ":v" + version,
-				Layers: []layer{
-					{{Path: "/usr/local/bin/kubernetes", File: "kubernetes"}},
-					{{Path: "/usr/local/bin/" + name, Link: "kubernetes"}},
-				},
-				Config: v1.Config{Entrypoint: []string{"/usr/local/bin/" + name}, Env: []string{imagePath}},
-			},
-			diskMiB: 500, // beside the artifact kubernetes, whose packages it shares
-		}
-	}
 	versioned := []recipe{
-		controlPlane("kube-apiserver"),
-		controlPlane("kube-controller-manager"),
-		controlPlane("kube-scheduler"),
-		peerProxy(release, registry+"kube-proxy:v"+version),
+		peerControlPlane(release, "kube-apiserver"),
+		peerControlPlane(release, "kube-controller-manager"),
+		peerControlPlane(release, "kube-scheduler"),
+		peerProxy(release, peerRegistry+"kube-proxy:v"+version),
 	}
 	if version != kubernetes.Newest().Version {
 		return versioned
@@ -61,7 +44,7 @@ func peers(version string) []recipe {
 			module: "go.etcd.io/etcd/server/v3@v" + etcdVersion,
 			makers: []maker{goBuild{dir: "bundle/modules/etcd", programs: []program{{"etcd", "go.etcd.io/etcd/server/v3"}}}},
 			image: &image{
-				Ref:    registry + "etcd:3.7.0-0",
+				Ref:    peerRegistry + "etcd:3.7.0-0",
 				Layers: []layer{{{Path: "/usr/local/bin/etcd", File: "etcd"}, {Path: "/var/lib/etcd", Mode: 0o700}}},
 				Config: v1.Config{Entrypoint: []string{"/usr/local/bin/etcd"}, Env: []string{imagePath}},
 			},
@@ -71,17 +54,39 @@ func peers(version string) []recipe {
 			name: "peer-coredns", version: corednsVersion, group: bundle.Peer, license: "Apache-2.0",
 			module:  "github.com/coredns/coredns@v" + corednsVersion,
 			makers:  []maker{corednsBuild()},
-			image:   corednsImage(registry + "coredns/coredns:v1.14.6"),
+			image:   corednsImage(peerRegistry + "coredns/coredns:v1.14.6"),
 			diskMiB: 2000,
 		},
 		{
 			name: "peer-pause", version: pauseVersion, group: bundle.Peer, license: "Apache-2.0",
 			module:  "github.com/muster-project/muster/" + pausePackage,
 			makers:  []maker{pauseBuild()},
-			image:   pauseImage(registry + "pause:3.10.2"),
+			image:   pauseImage(peerRegistry + "pause:3.10.2"),
 			diskMiB: 1,
 		},
 	}...)
+}
+
+// peerRegistry begins the names of the images that kubeadm asks for.
+const peerRegistry = "registry.k8s.io/"
+
+// peerControlPlane is the image of one program of the control plane.
+func peerControlPlane(release kubernetes.Release, name string) recipe {
+	version := release.Version
+	return recipe{
+		name: "peer-" + name, version: version, group: bundle.Peer, license: "Apache-2.0",
+		module: "k8s.io/kubernetes@v" + version,
+		makers: []maker{kubernetesBuild(release, program{"kubernetes", kubernetesModule})},
+		image: &image{
+			Ref: peerRegistry + name + ":v" + version,
+			Layers: []layer{
+				{{Path: "/usr/local/bin/kubernetes", File: "kubernetes"}},
+				{{Path: "/usr/local/bin/" + name, Link: "kubernetes"}},
+			},
+			Config: v1.Config{Entrypoint: []string{"/usr/local/bin/" + name}, Env: []string{imagePath}},
+		},
+		diskMiB: 500, // beside the artifact kubernetes, whose packages it shares
+	}
 }
 
 // imagePath is the PATH of the images.

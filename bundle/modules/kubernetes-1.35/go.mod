@@ -6,6 +6,7 @@ godebug default=go1.25
 
 tool (
 	github.com/muster-project/muster/bundle/modules/kubernetes
+	k8s.io/kubernetes/cmd/kube-proxy
 	k8s.io/kubernetes/cmd/kubelet
 )
 
