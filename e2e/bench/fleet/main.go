@@ -37,7 +37,7 @@ type options struct {
 	log       io.Writer
 }
 
-func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) {
+func parse(args []string, errOut io.Writer) (options, error) {
 	o := options{log: errOut}
 	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
 	flags.SetOutput(errOut)
@@ -50,26 +50,34 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
 	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
 	if err := flags.Parse(args); errors.Is(err, pflag.ErrHelp) {
-		return flag.ErrHelp
+		return o, flag.ErrHelp
 	} else if err != nil {
-		return err
+		return o, err
 	}
 	if o.growth && !flags.Changed("hosts") {
 		o.hosts = growthHosts()
 	}
 	switch {
 	case flags.NArg() > 0:
-		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
+		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.runs < 1:
-		return errors.New("--runs must be at least 1")
+		return o, errors.New("--runs must be at least 1")
 	case slices.Min(o.hosts) < 3:
-		return errors.New("--hosts must be at least 3: a fleet has three control planes")
+		return o, errors.New("--hosts must be at least 3: a fleet has three control planes")
 	case slices.Min(o.latencies) < 0 || o.ansible < 0:
-		return errors.New("--latencies and --ansible must not be negative")
+		return o, errors.New("--latencies and --ansible must not be negative")
 	case o.growth && (len(o.hosts) != 2 || o.hosts[0] >= o.hosts[1]):
-		return errors.New("--growth needs two sizes in --hosts, the smaller one first")
+		return o, errors.New("--growth needs two sizes in --hosts, the smaller one first")
 	case o.growth && (flags.Changed("latencies") || flags.Changed("ansible")):
-		return errors.New("--growth cannot be combined with --latencies or --ansible")
+		return o, errors.New("--growth cannot be combined with --latencies or --ansible")
+	}
+	return o, nil
+}
+
+func run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	o, err := parse(args, errOut)
+	if err != nil {
+		return err
 	}
 	if _, err := exec.LookPath(playbookProgram); err != nil && o.ansible > 0 && !o.growth {
 		return fmt.Errorf("%w: install Debian's package ansible-core, or add --ansible 0", err)
