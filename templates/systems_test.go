@@ -12,12 +12,12 @@ import (
 // TestSystems tries a new one on the oldest and the strictest system.
 const oldDirectives = `After AmbientCapabilities Before BindPaths BindReadOnlyPaths CPUWeight CapabilityBoundingSet Delegate Description Documentation
 	Environment ExecReload ExecStart ExecStartPost ExecStartPre ExecStop FileDescriptorStoreMax Group IOSchedulingClass IOSchedulingPriority
-	InaccessiblePaths KeyringMode KillMode LimitCORE LimitNOFILE LimitNPROC LoadCredential LockPersonality LogsDirectory LogsDirectoryMode
+	InaccessiblePaths KeyringMode KillMode KillSignal LimitCORE LimitNOFILE LimitNPROC LoadCredential LockPersonality LogsDirectory LogsDirectoryMode
 	MemoryAccounting MemoryDenyWriteExecute MemoryHigh MemoryMax MemoryMin Nice NoNewPrivileges OOMPolicy OOMScoreAdjust PartOf PrivateDevices
 	PrivateTmp ProtectClock ProtectControlGroups ProtectHome ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables
 	ProtectProc ProtectSystem ReadOnlyPaths ReadWritePaths RefuseManualStop RemainAfterExit RemoveIPC RequiresMountsFor Restart RestartKillSignal RestartSec
 	RestrictAddressFamilies RestrictNamespaces RestrictRealtime RestrictSUIDSGID RuntimeDirectory RuntimeDirectoryMode RuntimeDirectoryPreserve
-	StartLimitIntervalSec StateDirectory StateDirectoryMode SystemCallArchitectures SystemCallErrorNumber SystemCallFilter TasksMax
+	StartLimitIntervalSec StateDirectory StateDirectoryMode SuccessExitStatus SystemCallArchitectures SystemCallErrorNumber SystemCallFilter TasksMax
 	TemporaryFileSystem TimeoutStartSec TimeoutStopSec Type UMask UnsetEnvironment User WantedBy Wants WatchdogSec`
 
 func TestUnitsWorkOnAllSystems(t *testing.T) {
