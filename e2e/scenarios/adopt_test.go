@@ -137,7 +137,7 @@ func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 	for _, m := range k.machines {
 		loads.Go(func() { report("the NodePort of "+m, u.load(ctx, k.address(m)+":30080", 3), false) })
 	}
-	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: outage.DialErrors{RoundTripper: &http.Transport{
+	client := &http.Client{Timeout: slowest * 5 * time.Second, Transport: outage.DialErrors{Prefix: "hello-", RoundTripper: &http.Transport{
 		DisableKeepAlives: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return u.lab.Dial(ctx, to) },
 	}}}
 	loads.Go(func() { report("a pod, to the Service by name", outage.Load(ctx, client, k.byName(), 3), false) })

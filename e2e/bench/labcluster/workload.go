@@ -71,7 +71,8 @@ func (s *Side) DeployClient(ctx context.Context, image string) error {
 
 // Load has the client pod call the Service by its name until ctx ends. Each call has a DNS lookup, a new connection, and 5 seconds.
 func (s *Side) Load(ctx context.Context, perSecond int) outage.Outage {
-	client := &http.Client{Timeout: 30 * time.Second, Transport: outage.DialErrors{RoundTripper: &http.Transport{DisableKeepAlives: true, DialContext: s.dial}}}
+	transport := outage.DialErrors{Prefix: server + "-", RoundTripper: &http.Transport{DisableKeepAlives: true, DialContext: s.dial}}
+	client := &http.Client{Timeout: 30 * time.Second, Transport: transport}
 	url := fmt.Sprintf("http://%s/dial?host=%s.%s.svc.cluster.local.&port=%d&request=hostname", s.address(s.Nodes[1], clientPort), server, namespace, serverPort)
 	return outage.Load(ctx, client, url, perSecond)
 }
