@@ -98,7 +98,7 @@ func (t *try) closePod(ctx context.Context) error {
 // createPod does not hold the lock while it waits, as it is called for all nodes at once.
 func (a *Agent) createPod(ctx context.Context, r protocol.Request) (diagnose.Pod, error) {
 	object := pod.NewObject(a.Host, r.As)
-	object.Patience = r.Patience
+	object.StartTimeout = r.StartTimeout
 	report, err := object.Create(ctx, r.Name, r.Image)
 	if report.UID == "" {
 		return report, cmp.Or(err, object.Close(ctx))

@@ -50,7 +50,7 @@ func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, n
 	request := protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref}
 	if deadline, ok := ctx.Deadline(); ok {
 		const reportTime = 30 * time.Second // for reading the pod's log, or the reason why it does not start
-		request.Patience = time.Until(deadline).Round(reportTime) - reportTime
+		request.StartTimeout = time.Until(deadline).Round(reportTime) - reportTime
 	}
 	return protocol.Call[diagnose.Pod](ctx, c.session, request)
 }

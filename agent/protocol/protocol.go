@@ -121,7 +121,8 @@ type Request struct {
 	Ranges      []inventory.AddressRange `json:",omitempty"`
 	Count       int                      `json:",omitempty"` // of test pods
 	Reserved    connectivity.Reservation `json:",omitempty"`
-	Patience    time.Duration            `json:",omitempty"` // of OpPodCreate
+	// StartTimeout is how long OpPodCreate waits for the pod.
+	StartTimeout time.Duration `json:",omitempty"`
 	// Peer limits OpPod to the pod's network.
 	Peer bool             `json:",omitempty"`
 	As   host.Credentials `json:",omitzero"`

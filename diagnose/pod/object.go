@@ -44,8 +44,8 @@ var podsPath = kube.In(kube.Pods, kube.System)
 // Object is a test pod in the API. A control plane creates it, and its node calls Enter.
 type Object struct {
 	client
-	// Patience is how long Create waits for the pod while its kubelet reports no failure. It waits for at least a minute.
-	Patience time.Duration
+	// StartTimeout is how long Create waits for the pod while its kubelet reports no failure. It waits for at least a minute.
+	StartTimeout time.Duration
 
 	name string
 }
@@ -133,8 +133,8 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 }
 
 func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) {
-	patience := max(o.Patience, objectTime)
-	limited, cancel := context.WithTimeout(ctx, patience)
+	timeout := max(o.StartTimeout, objectTime)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	waitsFor := ""
 	// The pause is fixed. That of package poll grows with the load, which the start of the pod itself causes.
@@ -150,7 +150,7 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 		}
 	}
 	if report.UID == "" && report.Finding == nil {
-		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", patience, waitsFor)))
+		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", timeout, waitsFor)))
 	} else if f := report.Finding; f != nil && f.Fault == "pod-sandbox" {
 		f.Evidence = slices.Collect(strings.Lines(o.lastWarning(ctx)))
 	}

@@ -77,13 +77,13 @@ func (a slowAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]
 	return podAPI{status: `{"phase": "Running", "podIPs": [{"ip": "10.244.0.2"}]}`}.Call(ctx, as, c)
 }
 
-func TestPatience(t *testing.T) {
-	for patience, starts := range map[time.Duration]bool{0: false, 3 * time.Minute: true} {
+func TestStartTimeout(t *testing.T) {
+	for timeout, starts := range map[time.Duration]bool{0: false, 3 * time.Minute: true} {
 		synctest.Test(t, func(t *testing.T) {
 			object := pod.NewObject(&host.Host{API: slowAPI{time.Now().Add(2 * time.Minute)}}, host.Credentials{})
-			object.Patience = patience
+			object.StartTimeout = timeout
 			if p, err := object.Create(t.Context(), "w-1", "pause"); err != nil || (p.Finding == nil) != starts {
-				t.Errorf("with %s: got %+v, %v", patience, p.Finding, err)
+				t.Errorf("with %s: got %+v, %v", timeout, p.Finding, err)
 			}
 		})
 	}

@@ -92,7 +92,7 @@ func (u *user) allAway(t *testing.T, planes []string) {
 		t.Run(fault.name, func(t *testing.T) {
 			u.ridesOut(t, func() {
 				onEach(t, planes, fault.begin)
-				time.Sleep(fault.length)
+				time.Sleep(fault.length) // the length of the fault
 				onEach(t, planes, fault.repair)
 			})
 			for _, m := range planes {

@@ -21,8 +21,8 @@ func TestWatchdog(t *testing.T) {
 		member roundTrip
 		fed    bool
 	}{
-		"answers": {func(*http.Request) (*http.Response, error) { return &http.Response{Body: http.NoBody}, nil }, true},
-		"closed":  {func(*http.Request) (*http.Response, error) { return nil, net.ErrClosed }, true},
+		"responds": {func(*http.Request) (*http.Response, error) { return &http.Response{Body: http.NoBody}, nil }, true},
+		"closed":   {func(*http.Request) (*http.Response, error) { return nil, net.ErrClosed }, true},
 		"hangs": {func(r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
 			return nil, r.Context().Err()

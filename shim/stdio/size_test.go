@@ -164,7 +164,7 @@ func TestFullPipesShrinkWhenTheyAreRead(t *testing.T) {
 	o := newOutput(t)
 	data := o.fill(t)
 	o.copy(t)
-	time.Sleep(busyPeriod + busyPeriod/2)
+	time.Sleep(busyPeriod + busyPeriod/2) // the first attempt to shrink has to fail, which nothing shows
 	o.expect(t, data)
 	within(t, "the pipes shrink", func() bool { return o.has(usualPages) })
 }

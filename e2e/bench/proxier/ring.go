@@ -77,8 +77,8 @@ type waitArgs struct {
 const (
 	ringEntries = 256
 	ringSlots   = 2
-	// ringPatience allows for a lost SYN, which costs a second, in each connection of a batch.
-	ringPatience = 30 * time.Second
+	// ringTimeout allows for a lost SYN, which costs a second, in each connection of a batch.
+	ringTimeout = 30 * time.Second
 )
 
 // ring runs many operations on sockets with one system call. In a lab machine a system call takes
@@ -137,7 +137,7 @@ func newRing() (*ring, error) {
 	if err != nil {
 		return nil, err
 	}
-	wait[0].timeout = unix.NsecToTimespec(ringPatience.Nanoseconds())
+	wait[0].timeout = unix.NsecToTimespec(ringTimeout.Nanoseconds())
 	wait[0].timeoutAt = addressOf(&wait[0].timeout)
 	return &ring{
 		fd: fd, operations: operations, wait: &wait[0],
@@ -163,8 +163,8 @@ func (r *ring) run(list []operation) (time.Duration, error) {
 		if errno != 0 && errno != unix.EINTR {
 			return 0, errors.Join(fmt.Errorf("run %d operations: %w", count, errno), r.check(list))
 		}
-		if time.Since(begin) > ringPatience {
-			return 0, errors.Join(fmt.Errorf("%d operations did not end in %s", count, ringPatience), r.check(list))
+		if time.Since(begin) > ringTimeout {
+			return 0, errors.Join(fmt.Errorf("%d operations did not end in %s", count, ringTimeout), r.check(list))
 		}
 	}
 	return time.Since(begin), r.check(list)
