@@ -128,7 +128,8 @@ func nodeLinks() error {
 	if err != nil {
 		return err
 	}
-	uplink := &netlink.Dummy{LinkAttrs: netlink.LinkAttrs{Name: "uplink"}}
+	// A bridge without ports serves as a dummy device, which not all kernels have.
+	uplink := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "uplink"}}
 	err = errors.Join(netlink.LinkSetUp(lo), netlink.LinkAdd(uplink))
 	if err != nil {
 		return err

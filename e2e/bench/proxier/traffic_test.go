@@ -26,7 +26,7 @@ func withLoad(t *testing.T, f func(*site, *load) error) error {
 	}
 	s, err := newSite(direct)
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EOPNOTSUPP) {
-		t.Skipf("needs root, and veth and dummy devices: %v", err)
+		t.Skipf("needs root, and veth and bridge devices: %v", err)
 	}
 	if err != nil {
 		t.Fatal(err)
