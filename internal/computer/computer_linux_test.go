@@ -62,3 +62,11 @@ func TestRegisterBytes(t *testing.T) {
 		t.Errorf("%d bytes, %v", n, err)
 	}
 }
+
+func TestKVMNeedsTheProcessorsExtensions(t *testing.T) {
+	for flags, want := range map[string]bool{"fpu vmx sse2": true, "fpu svm": true, "fpu hypervisor vmmcall svm_lock": false} {
+		if got := hasVirtualization("processor\t: 0\nflags\t\t: " + flags + "\n"); got != want {
+			t.Errorf("%s: got %t, want %t", flags, got, want)
+		}
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 	"unsafe"
 )
@@ -28,9 +30,21 @@ func BestDriver() (Driver, error) {
 	return UML, nil
 }
 
-// HasKVM reports whether this process can create a virtual machine. The device also exists
-// while another hypervisor has the processor's extensions.
+// HasKVM reports whether this process can run an ordinary kernel with KVM.
 func HasKVM() bool {
+	cpuinfo, err := os.ReadFile("/proc/cpuinfo")
+	return err == nil && hasVirtualization(string(cpuinfo)) && canCreateVM()
+}
+
+// hasVirtualization reports whether the processor has Intel's or AMD's extensions. Without them, /dev/kvm may belong to
+// the module kvm_pvm, under which a kernel that was not built for it is slower than under emulation.
+func hasVirtualization(cpuinfo string) bool {
+	words := strings.Fields(cpuinfo)
+	return slices.Contains(words, "vmx") || slices.Contains(words, "svm")
+}
+
+// canCreateVM tries the device, which also exists while another hypervisor has the processor's extensions.
+func canCreateVM() bool {
 	const createVM = 0xAE01 // KVM_CREATE_VM in linux/kvm.h
 	kvm, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
 	if err != nil {
