@@ -89,6 +89,8 @@ type Facts struct {
 	LostKeys []string `json:",omitempty"`
 	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.
 	Size int `json:",omitempty"`
+	// ReservedMiB is kubeReserved.memory in the kubelet's configuration; 0 if that is missing or has another unit.
+	ReservedMiB int `json:",omitempty"`
 	// Inventory describes the copy of the inventory that a control plane got last.
 	Inventory InventoryCopy `json:",omitzero"`
 	// BackupRecipients are the public keys to which this control plane encrypts backups.
@@ -184,6 +186,7 @@ func Gather(ctx context.Context, h *host.Host) Facts {
 	g.configuration(ctx)
 	g.cluster(ctx)
 	g.controlPlane(ctx)
+	g.reserved()
 	g.kubeadm(ctx)
 	return f
 }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -161,4 +162,16 @@ func (g gatherer) encryption() {
 		return
 	}
 	g.facts.EncryptionKeys, g.facts.EncryptionHash = encryption.Names(keys), encryption.Hash([]byte(text))
+}
+
+func (g gatherer) reserved() {
+	var config struct {
+		KubeReserved struct{ Memory string } `yaml:"kubeReserved"`
+	}
+	if yaml.Unmarshal([]byte(g.read(templates.KubeletConfigPath)), &config) != nil {
+		return // the plan replaces the file
+	}
+	if number, ok := strings.CutSuffix(config.KubeReserved.Memory, "Mi"); ok {
+		g.facts.ReservedMiB, _ = strconv.Atoi(number)
+	}
 }

@@ -25,7 +25,7 @@ type Size struct {
 	Requests int
 	// ControllerQPS and SchedulerQPS are requests per second, of each controller and of the scheduler.
 	ControllerQPS, SchedulerQPS int
-	// ControlPlaneMiB is the memory that pods do not get of a control plane without the role worker.
+	// ControlPlaneMiB is the memory that pods do not get of a control plane.
 	ControlPlaneMiB int
 	// HoldsEvictions is set if no pods are evicted while most nodes of a zone, or all workers, are silent.
 	HoldsEvictions bool

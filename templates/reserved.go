@@ -12,6 +12,9 @@ type Reserved struct{ MilliCPU, MemoryMiB int }
 // in a pod does not stop the host's own programs.
 const reservedPIDs = "1000"
 
+// SmallControlPlaneMiB is the memory that all services of an idle control plane use; see docs/benchmarks.md.
+const SmallControlPlaneMiB = 768
+
 // ReservedOf returns the resources to reserve on a host. They are those of managed
 // clusters (https://cloud.google.com/kubernetes-engine/docs/concepts/plan-node-sizes),
 // which reserve a smaller share of each further CPU and GiB. An unknown size counts as

@@ -14,15 +14,29 @@ import (
 func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig, error) {
 	dns, err := c.ServiceIP(phases.DNSIndex)
 	f := c.Facts[h.Name]
-	reserved := templates.ReservedOf(f.CPUs, f.MemoryMiB)
-	if !h.Has(inventory.Worker) { // pods of a worker would end if they no longer fit
-		reserved = reserved.AtLeast(c.Size().ControlPlaneMiB, f.MemoryMiB)
-	}
 	return templates.KubeletConfig{
 		ClusterDNS: dns, Domain: c.Network.Domain, Taints: taints(h), ResolvConf: f.Resolver,
-		Reserved: reserved, Nodes: c.Planned(), MaxPods: c.Network.MaxPods(),
+		Reserved: reserved(c, h), Nodes: c.Planned(), MaxPods: c.Network.MaxPods(),
 		Fields: c.Settings.KubeletOf(h),
 	}, err
+}
+
+// reserved returns what pods cannot use of a host. A kubelet that starts ends the pods that no longer fit, so the
+// reservation for a control plane never grows on a worker that has run.
+func reserved(c phases.Cluster, h inventory.Host) templates.Reserved {
+	f := c.Facts[h.Name]
+	usual := templates.ReservedOf(f.CPUs, f.MemoryMiB)
+	switch {
+	case !h.Has(inventory.ControlPlane):
+		return usual
+	case !h.Has(inventory.Worker):
+		return usual.AtLeast(c.Size().ControlPlaneMiB, f.MemoryMiB)
+	}
+	wanted := max(c.Size().ControlPlaneMiB, templates.SmallControlPlaneMiB)
+	if f.KubeletRuns || f.Kubeadm != nil || c.Installed(h, templates.KubeletService) {
+		wanted = min(wanted, f.ReservedMiB)
+	}
+	return usual.AtLeast(wanted, f.MemoryMiB)
 }
 
 // extra returns the arguments of the inventory file. The feature gates are in the configuration.

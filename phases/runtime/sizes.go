@@ -21,8 +21,8 @@ func protection(c phases.Cluster, h inventory.Host) step.File {
 	text := fmt.Sprintf("# Protects the services of this host from its pods.\n[Slice]\nMemoryMin=%dM\n", reserved.MemoryMiB)
 	if h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd) {
 		// The kubelet gives all pods a weight of 39 for each core. MemoryLow yields before a pod would be killed.
-		const weightPerCore, maxWeight, smallControlPlaneMiB = 100, 10000, 768
-		low := reserved.AtLeast(max(c.Size().ControlPlaneMiB, smallControlPlaneMiB), f.MemoryMiB)
+		const weightPerCore, maxWeight = 100, 10000
+		low := reserved.AtLeast(max(c.Size().ControlPlaneMiB, templates.SmallControlPlaneMiB), f.MemoryMiB)
 		text += fmt.Sprintf("MemoryLow=%dM\nCPUWeight=%d\nIOWeight=1000\n", low.MemoryMiB, min(max(f.CPUs, 1)*weightPerCore, maxWeight))
 	}
 	return step.File{Path: templates.UnitDir + "/system.slice.d/10-muster.conf", Mode: 0o644, Data: text}
