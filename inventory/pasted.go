@@ -21,6 +21,9 @@ const (
 // asSyntax matches a no-break space in a place where an ordinary one would be part of YAML's syntax.
 var asSyntax = regexp.MustCompile("(^|[: ]|^ *-)\u00a0|\u00a0(#|$)")
 
+// atEdge matches those that matter in a value on the line of its key. Within such a value, one is ordinary text.
+var atEdge = regexp.MustCompile("^\u00a0|\u00a0(#|$)")
+
 // pastedSpace returns the first line in which a no-break space changes the meaning of YAML, or 0. One in a comment, or in a
 // quoted or block text, is not counted.
 func pastedSpace(text []byte) int {
@@ -44,7 +47,11 @@ func pastedIn(n *yaml.Node) int {
 	if n.Kind == yaml.ScalarNode && n.Style == 0 && asSyntax.MatchString(n.Value) {
 		return n.Line
 	}
-	for _, below := range n.Content {
+	for i, below := range n.Content {
+		besideKey := n.Kind == yaml.MappingNode && i%2 == 1 && below.Line == n.Content[i-1].Line
+		if besideKey && below.Kind == yaml.ScalarNode && !atEdge.MatchString(below.Value) {
+			continue
+		}
 		if line := pastedIn(below); line > 0 {
 			return line
 		}

@@ -23,6 +23,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 		{"# a\u00a0\nssh: {key: 'a\u00a0'}", "", "<nil>"},
 		{values, "login:\n\u00a0 required: true", "(U+00A0) on line 2"},
 		{values, "price: 5\u00a0kr\ntext: |\n  \u00a0a", "<nil>"},
+		{"files:\n- path: /etc/motd\n  content: Contact:\u00a0ops, \u00a0or dev", "", "<nil>"},
 		{"manifests: [d]", "kind: Pod", "d has the file f.yaml, which is no manifest"},
 		{"manifests: [d]", "# nothing", "d has no objects"},
 		{"manifests: [.]", "", "subdirectories are not read"},
