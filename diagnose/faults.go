@@ -109,7 +109,7 @@ var faults = FaultTable{
 			"plane is left, run `muster restore` with a backup"},
 	{"other-mark", "host", "`muster plan` refuses a host",
 		"check that this is the right inventory file; /etc/muster/cluster on the machine records the cluster and the host name that it was installed with"},
-	{"other-release", "host", "`muster status` does not test the pods of a host",
+	{"other-release", "host", "`muster status` starts no test pod on a host",
 		"run `muster apply`, or use the muster version and the bundle that installed the host"},
 	{"other-version", "host", "`kubectl get nodes` shows several versions, or an upgrade stops at a host although its services are running",
 		"`muster apply` completes an interrupted upgrade, and `muster rollback` undoes it. If they stop at this host, a systemd override may start a different binary: " +

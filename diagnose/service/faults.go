@@ -54,11 +54,11 @@ var faults = diagnose.Table([][4]string{
 		"internalTrafficPolicy is Local, so clients reach only the pods on their own node: run a pod on every node (a DaemonSet), or set the policy to Cluster"},
 	{"untested", "connections", "muster cannot test whether the Service works",
 		"run `muster status` to see what is wrong with the nodes; if they have muster-node from a different release, run `muster apply`"},
-	{"port-loopback", "connections", "connections are refused, although the program runs and answers in its own pod",
+	{"port-loopback", "connections", "connections are refused, although the pods of the Service run and answers in its own pod",
 		"configure the program to listen on all addresses (0.0.0.0 or [::]) instead of 127.0.0.1 or localhost"},
 	{"port-family", "connections", "IPv6 connections are refused while IPv4 connections work, or the other way round",
 		"configure the program to listen on [::], which covers both IP families, or set the Service's ipFamilies to the family that the program listens on"},
-	{"port-protocol", "connections", "no request is answered, although the program runs",
+	{"port-protocol", "connections", "no request is answered, although the pods of the Service run",
 		"set the protocol of the Service's port to the one that the program uses (`kubectl -n NAMESPACE edit service SERVICE`)"},
 	{"port-closed", "connections", "connections are refused, although the pods are ready",
 		"set targetPort to the port on which the program listens (`kubectl -n NAMESPACE edit service SERVICE`), or change the program's port; a readiness probe on the " +

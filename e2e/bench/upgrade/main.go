@@ -53,7 +53,7 @@ func (b *bench) render(where document.Place) []byte {
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "## Upgrade\n\n%s\n", where.Measured("go run ./e2e/bench/upgrade"))
 	fmt.Fprintf(&text, "A control plane and two workers go from Kubernetes %s to %s, with a Deployment of two pods. The sides run in turn on fresh machines.\n", b.from, b.to)
-	text.WriteString("A time ends when all nodes and pods are Ready.\n\n| | median, s | all runs, s |\n|---|--:|--:|\n")
+	text.WriteString("Each upgrade is timed until all nodes and pods are Ready.\n\n| | median, s | all runs, s |\n|---|--:|--:|\n")
 	row := func(what string, times []time.Duration) {
 		var all []string
 		for _, t := range times {
