@@ -70,7 +70,7 @@ func (i Input) Replicas() int { return min(2, len(i.Inventory.WithRole(inventory
 
 // PerHundred returns a quantity for each hundred hosts, rounded up: for programs whose memory
 // grows with the cluster, and which need not restart for each host that joins.
-func (i Input) PerHundred(quantity int) int { return (len(i.Inventory.Hosts) + 99) / 100 * quantity }
+func (i Input) PerHundred(quantity int) int { return (i.Inventory.MostHosts() + 99) / 100 * quantity }
 
 // Digest returns a text that changes with each option, for programs that read their configuration
 // only when they start.

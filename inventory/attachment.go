@@ -36,7 +36,7 @@ func (i Inventory) Attachments() []*Attachment {
 		}
 	}
 	addSetup(i.Settings.Setup)
-	for _, h := range i.Hosts {
+	for _, h := range i.Listed() {
 		addSetup(h.Setup)
 	}
 	add(i.Settings.Manifests)
@@ -47,6 +47,10 @@ func (i Inventory) Attachments() []*Attachment {
 	}
 	if ca := i.Certificates.CA; ca != nil {
 		all = append(all, &ca.Certificate)
+	}
+	for n, p := range i.Pools {
+		addSetup(p.Template.Setup)
+		all = append(all, &i.Pools[n].Driver)
 	}
 	return slices.DeleteFunc(all, func(a *Attachment) bool { return a.Path == "" })
 }

@@ -34,6 +34,7 @@ func check(r *reader, f file) {
 	checkSetup(r, f)
 	checkDNS(r, f)
 	checkIssuers(r, f)
+	checkPools(r, f)
 }
 
 // require reports a key that the mapping at path must have.
@@ -222,7 +223,7 @@ func family(a netip.Addr) string {
 // 16 bits longer than the cluster's). A service CIDR below 256 addresses runs
 // out.
 func checkSizes(r *reader, f file) {
-	n, hosts := f.inv.Network, max(f.inv.Expected, len(f.hosts))
+	n, hosts := f.inv.Network, f.planned()
 	for i, p := range n.Services {
 		narrow, wide := 12, 24
 		if p.Addr().Is6() {

@@ -132,6 +132,9 @@ func (i Inventory) Runtimes() []string {
 	for _, h := range i.Hosts {
 		names = slices.AppendSeq(names, maps.Keys(h.Setup.Containerd.Runtimes))
 	}
+	for _, p := range i.Pools {
+		names = slices.AppendSeq(names, maps.Keys(p.Template.Setup.Containerd.Runtimes))
+	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -17,7 +17,7 @@ import (
 func fillDefaults(f *file) {
 	n := &f.inv.Network
 	if n.Pods == nil {
-		n.choosePods(max(f.inv.Expected, len(f.hosts)))
+		n.choosePods(f.planned())
 	}
 	if n.Services == nil {
 		n.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}
@@ -61,6 +61,9 @@ func fillDefaults(f *file) {
 	f.ssh = f.ssh.over(sshText{agent: &yes, SSH: SSH{FirstContact: Refuse}})
 	for i := range f.hosts {
 		f.hosts[i].ssh = f.hosts[i].ssh.over(f.ssh)
+	}
+	for i := range f.pools {
+		f.pools[i].template.ssh = f.pools[i].template.ssh.over(f.ssh)
 	}
 	reached := f.firstControlPlane()
 	if len(f.vip) > 0 {
@@ -136,19 +139,25 @@ func (s sshText) value() SSH {
 func (f file) inventory() Inventory {
 	inv := f.inv
 	for _, t := range f.hosts {
-		h := t.Host
-		h.SSH = t.ssh.value()
-		slices.Sort(h.Roles)
-		slices.SortFunc(h.Taints, func(a, b Taint) int {
-			return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Effect, b.Effect))
-		})
-		if len(h.Labels) == 0 {
-			h.Labels = nil
-		}
-		inv.Hosts = append(inv.Hosts, h)
+		inv.Hosts = append(inv.Hosts, t.value())
 	}
 	slices.SortFunc(inv.Hosts, func(a, b Host) int { return cmp.Compare(a.Name, b.Name) })
+	inv.Pools = f.sortedPools()
 	return inv
+}
+
+// value converts the host once its defaults are filled in.
+func (t hostText) value() Host {
+	h := t.Host
+	h.SSH = t.ssh.value()
+	slices.Sort(h.Roles)
+	slices.SortFunc(h.Taints, func(a, b Taint) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Effect, b.Effect))
+	})
+	if len(h.Labels) == 0 {
+		h.Labels = nil
+	}
+	return h
 }
 
 // ExpandHome replaces a leading "~/" by the home directory.
@@ -188,6 +197,10 @@ func (i Inventory) in(dir string) Inventory {
 	i.Hosts = slices.Clone(i.Hosts)
 	for n := range i.Hosts {
 		i.Hosts[n].SSH = i.Hosts[n].SSH.in(dir)
+	}
+	i.Pools = slices.Clone(i.Pools)
+	for n := range i.Pools {
+		i.Pools[n].Template.SSH = i.Pools[n].Template.SSH.in(dir)
 	}
 	return i
 }

@@ -7,6 +7,8 @@ type index struct {
 	hosts  []Host // for which it was created
 	byName map[string]int
 	byRole map[Role][]Host
+
+	mostHosts int
 }
 
 // Indexed returns the inventory with an index, by which Host and WithRole take no longer with more other hosts. It is
@@ -15,7 +17,7 @@ func (i Inventory) Indexed() Inventory {
 	if i.indexed() {
 		return i
 	}
-	x := &index{hosts: i.Hosts, byName: make(map[string]int, len(i.Hosts)), byRole: map[Role][]Host{}}
+	x := &index{hosts: i.Hosts, byName: make(map[string]int, len(i.Hosts)), byRole: map[Role][]Host{}, mostHosts: i.MostHosts()}
 	for n, h := range i.Hosts {
 		x.byName[h.Name] = n
 		for _, r := range h.Roles {

@@ -30,7 +30,10 @@ func Explain(text []byte, dir, name string) (normal []byte, several bool, err er
 	}
 	o := origins{r, name, make(map[string]string)}
 	for _, h := range f.hosts {
-		o.hosts[h.Name] = h.path
+		o.hosts["hosts/"+h.Name] = h.path
+	}
+	for _, p := range f.pools {
+		o.hosts["pools/"+p.Name] = p.template.path
 	}
 	var root yaml.Node
 	if err := root.Encode(f.inventory().in(dir).normal()); err != nil {
@@ -44,7 +47,7 @@ func Explain(text []byte, dir, name string) (normal []byte, several bool, err er
 type origins struct {
 	*reader
 	own   string            // the inventory's own file
-	hosts map[string]string // paths of hosts, by their names
+	hosts map[string]string // paths of hosts and pools, by hosts/NAME and pools/NAME
 }
 
 // mapping comments the values of a mapping of the normal form.
@@ -53,9 +56,9 @@ func (o origins) mapping(n *yaml.Node, path string) {
 		key, v := n.Content[i], n.Content[i+1]
 		at := child(path, key.Value)
 		switch {
-		case at == "hosts":
+		case at == "hosts", at == "pools":
 			for _, host := range v.Content {
-				o.mapping(host, o.hosts[nameOf(host)])
+				o.mapping(host, o.hosts[at+"/"+nameOf(host)])
 			}
 		case v.Kind == yaml.MappingNode && len(v.Content) > 0:
 			o.mapping(v, at)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -77,7 +78,7 @@ func readIgnoring(text []byte, dir string, ignore func(key string) bool) (r *rea
 }
 
 // ofVersion matches the keys whose validity depends on the versions of Kubernetes that muster knows.
-var ofVersion = regexp.MustCompile(`^(kubernetes$|(scheduler|(hosts\[\d+\]\.)?kubelet)\b)`)
+var ofVersion = regexp.MustCompile(`^(kubernetes$|(scheduler|((hosts|pools)\[\d+\]\.)?kubelet)\b)`)
 
 func parse(in io.Reader, dir string) (Inventory, error) {
 	_, f, err := read(in, dir)
@@ -200,6 +201,7 @@ type file struct {
 	pool     []rangeText // of the load balancer
 	underlay []rangeText
 	hosts    []hostText
+	pools    []poolText
 }
 
 // hostText is a host as written, with its path in the file.
@@ -247,6 +249,7 @@ func (r *reader) file(root *yaml.Node) file {
 		"addons":  func(v value) { f.inv.Addons = r.addons(v) },
 		"ssh":     func(v value) { f.ssh = r.ssh(v, defaultsOnly) },
 		"hosts":   func(v value) { r.list(v, func(v value) { f.hosts = append(f.hosts, r.host(v)) }) },
+		"pools":   func(v value) { r.list(v, func(v value) { f.pools = append(f.pools, r.pool(v)) }) },
 
 		"loadBalancer":       func(v value) { f.inv.LoadBalancer = r.loadBalancer(v, &f.pool) },
 		"certificates":       func(v value) { f.inv.Certificates = r.certificates(v) },
@@ -335,22 +338,30 @@ func (r *reader) certificates(v value) Certificates {
 	return c
 }
 
-func (r *reader) host(v value) hostText {
-	h := hostText{path: v.path}
-	r.mapping(v, r.withSetup(&h.Setup, map[string]func(value){
-		"name":    func(v value) { h.Name = r.nodeName(v) },
-		"address": func(v value) { h.addresses = r.hostAddresses(v) },
-		"roles":   func(v value) { r.list(v, func(v value) { h.Roles = r.role(v, h.Roles) }) },
+// nodeKeys returns the keys that hosts and pools share.
+func (r *reader) nodeKeys(h *Host) map[string]func(value) {
+	return r.withSetup(&h.Setup, map[string]func(value){
 		"region":  func(v value) { h.Region = r.labelValue(v) },
 		"zone":    func(v value) { h.Zone = r.labelValue(v) },
 		"rack":    func(v value) { h.Rack = r.labelValue(v) },
 		"labels":  func(v value) { h.Labels = r.labels(v, reservedLabels) },
 		"taints":  func(v value) { r.list(v, func(v value) { h.Taints = r.taint(v, h.Taints) }) },
-		"names":   func(v value) { h.Names = r.namesOrAddresses(v) },
 		"sysctl":  func(v value) { h.Sysctl = r.sysctl(v) },
 		"kubelet": func(v value) { h.Kubelet = r.kubelet(v) },
+	})
+}
+
+func (r *reader) host(v value) hostText {
+	h := hostText{path: v.path}
+	keys := r.nodeKeys(&h.Host)
+	maps.Copy(keys, map[string]func(value){
+		"name":    func(v value) { h.Name = r.nodeName(v) },
+		"address": func(v value) { h.addresses = r.hostAddresses(v) },
+		"roles":   func(v value) { r.list(v, func(v value) { h.Roles = r.role(v, h.Roles) }) },
+		"names":   func(v value) { h.Names = r.namesOrAddresses(v) },
 		"ssh":     func(v value) { h.ssh = r.ssh(v, oneHost) },
-	}))
+	})
+	r.mapping(v, keys)
 	if len(h.addresses) > 0 {
 		h.Address = h.addresses[0].Addr
 	}

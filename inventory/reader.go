@@ -178,6 +178,15 @@ func (r *reader) list(v value, read func(value)) {
 	}
 }
 
+// oneOrList reads a sequence item by item, or a single value.
+func (r *reader) oneOrList(v value, read func(value)) {
+	if follow(v.node).Kind == yaml.SequenceNode {
+		r.list(v, read)
+	} else {
+		read(v)
+	}
+}
+
 // text reads a scalar as it is written, so that 1.36 stays "1.36".
 func (r *reader) text(v value) string {
 	n := follow(v.node)

@@ -343,7 +343,7 @@ func checkSettings(r *reader, f file) {
 		}
 	}
 	pods("kubelet", f.inv.Settings.Kubelet)
-	for _, h := range f.hosts {
+	for _, h := range f.withTemplates() {
 		pods(child(h.path, "kubelet"), h.Kubelet)
 		for key, given := range map[string]bool{"kubelet": h.Kubelet != nil, "sysctl": h.Sysctl != nil} {
 			if given && len(h.Roles) > 0 && !h.IsNode() {

@@ -173,7 +173,7 @@ func smallText(text []byte) (problem, hint string) {
 
 // checkSetup compares what a host has with what all have.
 func checkSetup(r *reader, f file) {
-	for _, h := range f.hosts {
+	for _, h := range f.withTemplates() {
 		at := "dataDirs"
 		if h.Setup.DataDirs != (DataDirs{}) {
 			at = child(h.path, at)

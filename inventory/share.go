@@ -15,5 +15,5 @@ const shareFrom = 10
 
 // SharesBundle reports whether hosts serve each other the bundle during a run.
 func (i Inventory) SharesBundle() bool {
-	return i.ShareBundle == ShareAlways || i.ShareBundle != ShareNever && len(i.Hosts) >= shareFrom
+	return i.ShareBundle == ShareAlways || i.ShareBundle != ShareNever && i.MostHosts() >= shareFrom
 }

@@ -67,7 +67,7 @@ func SizeOf(hosts int) Size {
 }
 
 // Planned returns the number of hosts that the settings follow.
-func (i Inventory) Planned() int { return max(i.Expected, len(i.Hosts)) }
+func (i Inventory) Planned() int { return max(i.Expected, i.MostHosts()) }
 
 // Size returns the settings of the cluster.
 func (i Inventory) Size() Size { return SizeOf(i.Planned()) }

@@ -181,11 +181,7 @@ func (r *reader) paths(v value, to []string) []string {
 			to = append(to, r.beside(v, s))
 		}
 	}
-	if follow(v.node).Kind == yaml.SequenceNode {
-		r.list(v, add)
-	} else {
-		add(v)
-	}
+	r.oneOrList(v, add)
 	return to
 }
 

@@ -61,6 +61,7 @@ type Inventory struct {
 	Settings           Settings
 	Addons             []Addon // sorted by name
 	Hosts              []Host
+	Pools              []Pool // sorted by name
 
 	index *index // see Indexed
 }
@@ -195,6 +196,8 @@ type Host struct {
 	Kubelet map[string]any
 	Setup   Setup // see Settings.SetupOf
 	SSH     SSH
+	// Pool is the pool that the host is a member of. It is empty for the hosts of the file.
+	Pool string
 }
 
 // SSH configures the connection to a machine. Host, Port, User and Keys have
@@ -268,7 +271,7 @@ const (
 	RackLabel   = "muster/rack"
 )
 
-// NodeLabels returns the labels that muster sets on the host's Node: those of the file, its roles and its place.
+// NodeLabels returns the labels that muster sets on the host's Node: those of the file, its roles, its place and its pool.
 func (h Host) NodeLabels() map[string]string {
 	labels := make(map[string]string)
 	maps.Copy(labels, h.Labels)
@@ -277,7 +280,7 @@ func (h Host) NodeLabels() map[string]string {
 			labels[r.Label()] = ""
 		}
 	}
-	for label, place := range map[string]string{RegionLabel: h.Region, ZoneLabel: h.Zone, RackLabel: h.Rack} {
+	for label, place := range map[string]string{RegionLabel: h.Region, ZoneLabel: h.Zone, RackLabel: h.Rack, PoolLabel: h.Pool} {
 		if place != "" {
 			labels[label] = place
 		}

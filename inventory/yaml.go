@@ -45,6 +45,7 @@ type normalFile struct {
 	Settings normalSettings `yaml:",inline"`
 
 	Hosts []normalHost `yaml:"hosts"`
+	Pools []normalPool `yaml:"pools,omitempty"`
 }
 
 type normalNetwork struct {
@@ -113,9 +114,14 @@ type normalPodSecurity struct {
 }
 
 type normalHost struct {
-	Name    string            `yaml:"name"`
-	Address normalAddress     `yaml:"address"`
-	Roles   []Role            `yaml:"roles,flow"`
+	Name    string        `yaml:"name"`
+	Address normalAddress `yaml:"address"`
+	Roles   []Role        `yaml:"roles,flow"`
+	Node    normalNode    `yaml:",inline"`
+}
+
+// normalNode has the settings of a host or a pool.
+type normalNode struct {
 	Region  string            `yaml:"region,omitempty"`
 	Zone    string            `yaml:"zone,omitempty"`
 	Rack    string            `yaml:"rack,omitempty"`
@@ -195,14 +201,21 @@ func (i Inventory) normal() normalFile {
 	for _, c := range i.Backup.Copies {
 		f.Backup.Copies = append(f.Backup.Copies, normalCopy(c))
 	}
-	for _, h := range i.Hosts {
-		n := normalHost{Name: h.Name, Address: h.Addresses(), Roles: h.Roles, Region: h.Region, Zone: h.Zone, Rack: h.Rack, Names: h.Names, Labels: h.Labels, Sysctl: h.Sysctl, Kubelet: h.Kubelet, Setup: h.Setup, SSH: *normal(&h.SSH)}
-		for _, t := range h.Taints {
-			n.Taints = append(n.Taints, normalTaint(t))
-		}
-		f.Hosts = append(f.Hosts, n)
+	for _, h := range i.Listed() {
+		f.Hosts = append(f.Hosts, normalHost{Name: h.Name, Address: h.Addresses(), Roles: h.Roles, Node: h.normalNode()})
+	}
+	for _, p := range i.Pools {
+		f.Pools = append(f.Pools, p.normal())
 	}
 	return f
+}
+
+func (h Host) normalNode() normalNode {
+	n := normalNode{Region: h.Region, Zone: h.Zone, Rack: h.Rack, Names: h.Names, Labels: h.Labels, Sysctl: h.Sysctl, Kubelet: h.Kubelet, Setup: h.Setup, SSH: *normal(&h.SSH)}
+	for _, t := range h.Taints {
+		n.Taints = append(n.Taints, normalTaint(t))
+	}
+	return n
 }
 
 func (n Network) normal() normalNetwork {

@@ -50,7 +50,7 @@ func marshal(key crypto.Signer, comment string) (private []byte, public string, 
 	if err != nil {
 		return nil, "", fmt.Errorf("create an SSH key: %w", err)
 	}
-	return pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey()))), nil
+	return pem.EncodeToMemory(block), text(signer.PublicKey()), nil
 }
 
 // Create writes a new key to path, without a passphrase, and its public key to path.pub.
@@ -86,3 +86,23 @@ func create(path, comment string, generate func(comment string) ([]byte, string,
 	}
 	return line, nil
 }
+
+// Public returns the public key of a private one in PEM, as "ssh-ed25519 AAAA...".
+func Public(private []byte) (string, error) {
+	signer, err := ssh.ParsePrivateKey(private)
+	if err != nil {
+		return "", err
+	}
+	return text(signer.PublicKey()), nil
+}
+
+// Normalize returns a public key without its comment.
+func Normalize(public string) (string, error) {
+	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(public))
+	if err != nil {
+		return "", err
+	}
+	return text(key), nil
+}
+
+func text(key ssh.PublicKey) string { return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key))) }

@@ -64,7 +64,7 @@ const File = ""
 // Keys returns the keys of each section by its name, in the order in which they are usually written.
 func Keys() map[string][]Key {
 	all := map[string][]Key{File: slices.Concat(clusterKeys(), setupKeys("all hosts"), settingsKeys())}
-	for _, sections := range []map[string][]Key{networkSections(), accessSections(), dataSections(), hostSections(), setupSections()} {
+	for _, sections := range []map[string][]Key{networkSections(), accessSections(), dataSections(), hostSections(), setupSections(), poolSections()} {
 		maps.Copy(all, sections)
 	}
 	all["hosts"] = append(all["hosts"], setupKeys("this host")...)
@@ -130,6 +130,7 @@ func settingsKeys() []Key {
 		{"cloudProvider", word(inventory.External), "", "set it if an external cloud controller manager initializes the nodes"},
 		{"ssh", section("ssh"), "", "SSH settings for all hosts; the ssh section of a host overrides them"},
 		{"hosts", list(section("hosts")), "", "the machines; required"},
+		{"pools", list(section("pools")), "", "groups of workers that the cluster adds, removes and replaces by itself (`muster help pools`)"},
 	}
 }
 
