@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/plan/step"
 
 	"github.com/muster-project/muster/agent/protocol"
 )
 
-const lockPath = "/run/muster/lock"
+const lockPath = pools.LockPath
 
 // Lock keeps a second operator from changing the host. It is a flock, which the kernel
 // releases when this process ends, so no lock is left over.
@@ -79,6 +80,9 @@ func (a *Agent) waitForLock(ctx context.Context, operator string, w *protocol.Wr
 		if !errors.As(err, &held) {
 			return true, err
 		}
+		if held.own(pools.Program) && operator != pools.Program {
+			_ = os.WriteFile(a.Host.Path(pools.YieldPath), []byte(operator), 0o600) // without it, the wait is only longer
+		}
 		waited := time.Since(start)
 		if waited >= min(held.timeout(operator), a.lockTimeout()) {
 			return false, err
@@ -120,7 +124,7 @@ func (e *HeldError) timeout(operator string) time.Duration {
 	switch {
 	case e.ends():
 		return endingTimeout
-	case e.own(operator):
+	case e.own(operator), e.own(pools.Program):
 		return ownTimeout
 	}
 	return othersTimeout

@@ -89,6 +89,8 @@ type Facts struct {
 	LostKeys []string `json:",omitempty"`
 	// Size is the largest number of hosts with the settings of this control plane; 0 for the smallest size.
 	Size int `json:",omitempty"`
+	// Pools are those with members, as far as this control plane knows. Paused pools do not count.
+	Pools []string `json:",omitempty"`
 	// ReservedMiB is kubeReserved.memory in the kubelet's configuration; 0 if that is missing or has another unit.
 	ReservedMiB int `json:",omitempty"`
 	// Inventory describes the copy of the inventory that a control plane got last.
@@ -187,6 +189,7 @@ func Gather(ctx context.Context, h *host.Host) Facts {
 	g.cluster(ctx)
 	g.controlPlane(ctx)
 	g.reserved()
+	g.pools()
 	g.kubeadm(ctx)
 	return f
 }

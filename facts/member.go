@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
@@ -173,5 +175,17 @@ func (g gatherer) reserved() {
 	}
 	if number, ok := strings.CutSuffix(config.KubeReserved.Memory, "Mi"); ok {
 		g.facts.ReservedMiB, _ = strconv.Atoi(number)
+	}
+}
+
+func (g gatherer) pools() {
+	all, err := pools.Decode([]byte(g.read(pools.CopyPath)))
+	if err != nil || all.Paused != "" { // most hosts have no such file
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(all.Pools)) {
+		if len(all.Pools[name].Members) > 0 {
+			g.facts.Pools = append(g.facts.Pools, name)
+		}
 	}
 }

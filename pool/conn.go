@@ -3,6 +3,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -215,7 +216,7 @@ func (c *Conn) lock(ctx context.Context) error {
 	if !c.pool.Locked {
 		return nil
 	}
-	return c.listen(ctx, lockTimeout, protocol.Request{Op: protocol.OpLock, Operator: Name()}, func(e step.Event) {
+	return c.listen(ctx, lockTimeout, protocol.Request{Op: protocol.OpLock, Operator: cmp.Or(c.pool.Operator, Name())}, func(e step.Event) {
 		c.pool.logf("%s: %s", c.name, e.Text)
 	})
 }

@@ -48,6 +48,8 @@ type Pool struct {
 	// Locked must be set to change hosts: each connection then takes the host's lock, so
 	// that no other operator changes the host at the same time.
 	Locked bool
+	// Operator is the name in the locks; empty means Name().
+	Operator string
 	// Guest is set if hosts must not be changed: no muster-node is uploaded, and Host returns
 	// ErrOtherRelease or ErrNotInstalled for a host without the bundle's.
 	Guest bool
@@ -74,8 +76,7 @@ type Pool struct {
 	dials       ssh.Cache
 	authorities authorities
 
-	index   sync.Once
-	indexed inventory.Inventory // see listed
+	indexed atomic.Pointer[inventory.Inventory] // see listed
 
 	ledger  ledger
 	sharing atomic.Pointer[sharing] // during a run; see Share
@@ -109,8 +110,22 @@ func (p *Pool) host(name string) *host {
 
 // listed returns the inventory, with an index.
 func (p *Pool) listed() *inventory.Inventory {
-	p.index.Do(func() { p.indexed = p.Inventory.Indexed() })
-	return &p.indexed
+	if p.indexed.Load() == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.indexed.Load() == nil {
+			p.indexed.Store(new(p.Inventory.Indexed()))
+		}
+	}
+	return p.indexed.Load()
+}
+
+// SetInventory replaces Inventory between two runs. The connections stay, and with them the locks of the hosts.
+func (p *Pool) SetInventory(inv inventory.Inventory) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Inventory = inv
+	p.indexed.Store(new(inv.Indexed()))
 }
 
 // gate limits how many hosts do something at a time, to its capacity.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
@@ -112,6 +113,16 @@ func Addresses() Service {
 		Unit: templates.AddressesService, Roles: controlPlane(),
 		Wanted: func(inv inventory.Inventory) bool { return inv.Network.CNI == inventory.UnderlayCNI },
 		Inputs: []string{templates.UnderlayPath, program("muster-node"), pkiFile(pki.Kubernetes.CertFile())},
+	}
+}
+
+// Pools keeps the worker pools at their sizes. It reads its certificate and its revision again when they change.
+func Pools() Service {
+	return Service{
+		Unit: pools.Unit, Roles: controlPlane(),
+		Wanted: func(inv inventory.Inventory) bool { return len(inv.Pools) > 0 },
+		Ports:  []Port{{Network: "tcp", Number: pools.Port, For: "cluster-autoscaler", From: nodes()}},
+		Inputs: []string{program(pools.Program)},
 	}
 }
 

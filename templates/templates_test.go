@@ -133,6 +133,7 @@ func outputs() map[string]renderer {
 		"cni.conflist":              templates.CNIConflist{Subnets: prefixes("10.244.1.1/24"), MTU: 1450},
 		"muster-approver.service":   templates.ApproverUnit{Server: "https://10.0.0.11:6443"},
 		"muster-vip.service":        templates.VIPUnit{},
+		"muster-pools.service":      templates.PoolsUnit{},
 		"muster-addresses.service":  templates.AddressesUnit{Server: "https://127.0.0.1:6443"},
 		"muster-underlay":           templates.UnderlayScript{},
 		"underlay.json": templates.Underlay{Own: addr("10.0.0.21"), Network: inventory.Underlay{

@@ -20,10 +20,11 @@ type Hosts struct {
 
 // indexed is an Opening in a form that is quick to read for each of a thousand hosts.
 type indexed struct {
-	accept firewall.Accept
-	from   []netip.Addr   // none is all
-	merged []netip.Prefix // the same addresses
-	to     map[string]bool
+	accept  firewall.Accept
+	from    []netip.Addr   // none is all
+	merged  []netip.Prefix // the same addresses
+	subnets []netip.Prefix // further sources
+	to      map[string]bool
 }
 
 // OfHosts returns the rules for the hosts of a cluster.
@@ -39,7 +40,7 @@ func OfHosts(inv inventory.Inventory) Hosts {
 		}
 		from := o.From.Addresses()
 		merged := firewall.Merge(slices.Compact(slices.SortedFunc(slices.Values(from), netip.Addr.Compare)))
-		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, from, merged, to})
+		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, from, merged, o.From.Subnets, to})
 	}
 	return all
 }
@@ -110,11 +111,11 @@ func (all Hosts) rules(host inventory.Host, others func(indexed) []netip.Prefix)
 		if !o.to[host.Name] {
 			continue
 		}
-		if len(o.from) == 0 {
+		if len(o.from)+len(o.subnets) == 0 {
 			r.Input = append(r.Input, o.accept)
 			continue
 		}
-		from := others(o)
+		from := slices.Concat(others(o), o.subnets)
 		for _, is4 := range []bool{true, false} {
 			accept := o.accept
 			accept.From = slices.DeleteFunc(slices.Clone(from), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 })

@@ -31,6 +31,8 @@ type Opening struct {
 type Group struct {
 	Name  string
 	Hosts []inventory.Host
+	// Subnets are those of the pools. They stand for the addresses of members, so that no rule changes when one joins.
+	Subnets []netip.Prefix
 }
 
 func (g Group) has(h inventory.Host) bool {
@@ -52,7 +54,19 @@ func groupOf(inv inventory.Inventory, roles, without []inventory.Role) Group {
 			g.Hosts = append(g.Hosts, h)
 		}
 	}
+	if slices.Contains(roles, inventory.Worker) && !slices.Contains(without, inventory.Worker) {
+		g.Subnets = poolSubnets(inv.Pools...)
+	}
 	return g
+}
+
+func poolSubnets(pools ...inventory.Pool) []netip.Prefix {
+	var all []netip.Prefix
+	for _, p := range pools {
+		all = append(all, p.Subnets...)
+	}
+	slices.SortFunc(all, netip.Prefix.Compare)
+	return slices.Compact(all)
 }
 
 // Openings returns all rules of a cluster: those between its hosts by the ports of its services,
@@ -71,13 +85,13 @@ func Openings(inv inventory.Inventory) []Opening {
 				all = append(all, Opening{to, to, p.Network, strconv.Itoa(p.Number), p.For})
 			}
 			others := slices.ContainsFunc(from.Hosts, func(h inventory.Host) bool { return len(to.Hosts) > 1 || !to.has(h) })
-			if others {
+			if others || len(from.Subnets) > 0 || len(to.Subnets) > 0 && len(from.Hosts) > 0 {
 				all = append(all, Opening{from, to, p.Network, strconv.Itoa(p.Number), p.For})
 			}
 		}
 	}
 	nodes := groupOf(inv, []inventory.Role{inventory.ControlPlane, inventory.Worker}, nil)
-	if inv.Network.Encapsulation != inventory.Always && inv.Network.Backend != inventory.WireGuard && len(nodes.Hosts) > 1 {
+	if inv.Network.Encapsulation != inventory.Always && inv.Network.Backend != inventory.WireGuard && len(nodes.Hosts)+len(nodes.Subnets) > 1 {
 		all = append(all, Opening{nodes, nodes, "any", "", "packets between pods, with their own addresses"})
 	}
 	all = slices.Concat(all, shareOpenings(inv), sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
@@ -128,10 +142,10 @@ func ingressOpenings(inv inventory.Inventory) []Opening {
 
 // shareOpenings returns the rule for hosts that serve each other the bundle. Runs succeed without it.
 func shareOpenings(inv inventory.Inventory) []Opening {
-	if !inv.SharesBundle() || len(inv.Hosts) < 2 {
+	if !inv.SharesBundle() || inv.MostHosts() < 2 {
 		return nil
 	}
-	all := Group{"all hosts", inv.Hosts}
+	all := Group{"all hosts", inv.Hosts, poolSubnets(inv.Pools...)}
 	return []Opening{{all, all, "tcp", strconv.Itoa(templates.SharePort), "the bundle, during runs (optional)"}}
 }
 
@@ -151,6 +165,11 @@ func sshOpenings(inv inventory.Inventory) []Opening {
 	if len(all) == 1 {
 		all[0].To.Name = "all hosts"
 	}
+	for _, p := range inv.Pools {
+		members := Group{Name: "pool " + p.Name, Subnets: p.Subnets}
+		control := groupOf(inv, []inventory.Role{inventory.ControlPlane}, nil)
+		all = append(all, Opening{control, members, "tcp", strconv.Itoa(sshPorts(p.Template)[0]), forSSH})
+	}
 	return all
 }
 
@@ -166,11 +185,13 @@ func sshPorts(h inventory.Host) []int {
 	return []int{usual, port}
 }
 
-// Addresses returns the addresses of the group's hosts, in their order.
+// Addresses returns the addresses of the group's hosts, in their order, except those in Subnets.
 func (g Group) Addresses() []netip.Addr {
 	var all []netip.Addr
 	for _, h := range g.Hosts {
 		all = append(all, h.Addresses()...)
 	}
-	return all
+	return slices.DeleteFunc(all, func(a netip.Addr) bool {
+		return slices.ContainsFunc(g.Subnets, func(p netip.Prefix) bool { return p.Contains(a) })
+	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/proxier"
@@ -45,6 +46,7 @@ func Phases() []phases.Phase {
 		coredns.Phase{},
 		addons.Phase{},
 		backup.Phase{},
+		poolsphase.Phase{},
 	}
 }
 

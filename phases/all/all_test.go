@@ -67,6 +67,10 @@ func clusters() map[string][]string {
 			"- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}",
 			"- {name: cp-2, address: 192.0.2.2, roles: [control-plane]}",
 		},
+		"pools": {
+			"pools: [{name: spare, max: 1, subnet: 192.0.2.16/28, machines: [{address: 192.0.2.17}], ssh: {key: pool-key, firstContact: accept-new}}]",
+			"hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}]",
+		},
 		"worker-too": {
 			"hosts:",
 			"- {name: all-1, address: 192.0.2.1, roles: [control-plane, etcd, worker]}",
@@ -434,8 +438,8 @@ func TestPlanNamesWhatTheBundleLacks(t *testing.T) {
 		delete(b, name)
 		c.Artifacts = b
 		_, err := all.Plan(c)
-		// That of the sample, the operator's, and those of add-ons that the cluster does not have.
-		needed := !slices.Contains(append(catalogue.Artifacts(catalogue.Names()...), "agnhost", "muster-node"), name)
+		// That of the sample, the operator's, and those of add-ons and pools that the cluster does not have.
+		needed := !slices.Contains(append(catalogue.Artifacts(catalogue.Names()...), "agnhost", "muster-node", "muster-pools"), name)
 		if needed != (err != nil) || (needed && !strings.Contains(err.Error(), name)) {
 			t.Errorf("without %s: %v", name, err)
 		}

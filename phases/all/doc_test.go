@@ -19,7 +19,12 @@ import (
 )
 
 // folder is where a phase's package is.
-func folder(phase string) string { return filepath.Join("..", strings.ReplaceAll(phase, "-", "")) }
+func folder(phase string) string {
+	if phase == "pools" {
+		return "../internal/poolsphase"
+	}
+	return filepath.Join("..", strings.ReplaceAll(phase, "-", ""))
+}
 
 // packageComment reads a package's comment.
 func packageComment(t *testing.T, dir string) string {
@@ -54,7 +59,7 @@ func TestPhases(t *testing.T) {
 		}
 		t.Errorf("%s is about %q: want one line without a full stop", p.Name(), p.About())
 	}
-	want := []string{"preflight", "cert", "etcd", "control-plane", "secrets", "balancer", "vip", "runtime", "kubelet", "proxier", "cni", "renewal", "coredns", "addons", "backup"}
+	want := []string{"preflight", "cert", "etcd", "control-plane", "secrets", "balancer", "vip", "runtime", "kubelet", "proxier", "cni", "renewal", "coredns", "addons", "backup", "pools"}
 	if !slices.Equal(names, want) {
 		t.Errorf("phases are %v, want %v", names, want)
 	}

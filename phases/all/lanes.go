@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/renewal"
 	"github.com/muster-project/muster/phases/runtime"
@@ -90,7 +91,7 @@ func laneOf(c phases.Cluster, t plan.Task, down bool) plan.Lane {
 	switch {
 	case !slices.ContainsFunc(t.Steps, concernsServices), runsInPods(t), t.Phase == secrets.Phase{}.Name(): // which are about the whole cluster
 		return ""
-	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(): // nothing uses their services all the time
+	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(), t.Phase == poolsphase.Phase{}.Name(): // nothing uses their services all the time
 		return ""
 	case t.Phase == preflight.Phase{}.Name(): // its mounts precede all services
 		return ""

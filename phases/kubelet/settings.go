@@ -5,6 +5,7 @@ package kubelet
 import (
 	"maps"
 
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan/step"
@@ -14,8 +15,12 @@ import (
 func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig, error) {
 	dns, err := c.ServiceIP(phases.DNSIndex)
 	f := c.Facts[h.Name]
+	registered := taints(h)
+	if h.Pool != "" {
+		registered = append(registered, templates.Taint{Key: pools.StartupTaint, Effect: "NoSchedule"})
+	}
 	return templates.KubeletConfig{
-		ClusterDNS: dns, Domain: c.Network.Domain, Taints: taints(h), ResolvConf: f.Resolver,
+		ClusterDNS: dns, Domain: c.Network.Domain, Taints: registered, ResolvConf: f.Resolver,
 		Reserved: reserved(c, h), Nodes: c.Planned(), MaxPods: c.Network.MaxPods(),
 		Fields: c.Settings.KubeletOf(h),
 	}, err

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/balancer"
 	"github.com/muster-project/muster/phases/cert"
+	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/vip"
@@ -86,7 +87,7 @@ func signers(c phases.Cluster) []inventory.Host {
 // certificates returns the certificate steps of all phases, by host.
 func certificates(c phases.Cluster) (map[string][]step.Certificate, error) {
 	all := make(map[string][]step.Certificate)
-	for _, phase := range []phases.Phase{cert.Phase{}, balancer.Phase{}, vip.Phase{}} {
+	for _, phase := range []phases.Phase{cert.Phase{}, balancer.Phase{}, vip.Phase{}, poolsphase.Phase{}} {
 		tasks, err := phase.Plan(c)
 		if err != nil {
 			return nil, err
@@ -153,6 +154,9 @@ func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step
 		secrets, err := addons.Secrets(c)
 		if err != nil {
 			return step.File{}, err
+		}
+		if len(c.Pools) > 0 {
+			secrets = append(secrets, poolsphase.AutoscalerSecret(c))
 		}
 		for _, one := range secrets {
 			one.Issuer = ""

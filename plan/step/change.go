@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -68,7 +69,7 @@ func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
 const maxKept = 1 << 20
 
 // inventoryCopies are kept at any size: the inventory has limits of its own.
-var inventoryCopies = []string{templates.InventoryPath, templates.InventoryFilesPath}
+var inventoryCopies = []string{templates.InventoryPath, templates.InventoryFilesPath, pools.RevisionPath}
 
 // fileChanges returns the change of a path by forth, and the directories that are created for it.
 func fileChanges(ctx context.Context, h *host.Host, name string, forth Step) ([]change, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -132,8 +133,11 @@ func (c change) texts(content string) (text, masked string) {
 	if c.Name == templates.InventoryFilesPath {
 		content, _, _ = strings.Cut(content, `"contents":`) // in base64, where package mask finds no secret
 	}
+	if c.Name == pools.RevisionPath { // the copies of the inventory show the same change
+		return "", ""
+	}
 	// These have whole files in one line of JSON, in which package mask does not find their Secrets.
-	if c.Name == formerFiles || c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
+	if c.Name == formerFiles || c.Name == pools.SecretsPath || c.Name == templates.InventoryFilesPath && strings.Contains(content, "Secret") {
 		return content, mask.Masked + "\n"
 	}
 	if _, is := c.back.(Object); !is {
@@ -159,6 +163,9 @@ func (c change) difference() string {
 	}
 	if c.Name == templates.InventoryFilesPath {
 		return text + "(files that the inventory refers to differ)\n"
+	}
+	if c.Name == pools.RevisionPath {
+		return text + "(the inventory or the programs for new members differ)\n"
 	}
 	_, before := c.texts(c.before)
 	_, after := c.texts(c.after)

@@ -20,9 +20,10 @@ type Staged struct{ Blob Blob }
 
 var _ = declare[Staged]("staged", stays)
 
-const blobsDir = "/var/lib/muster/blobs"
+// StagedDir has the staged blobs, under their names in the bundle.
+const StagedDir = "/var/lib/muster/blobs"
 
-func (b Blob) stagedPath() string { return blobsDir + "/" + b.Compressed }
+func (b Blob) stagedPath() string { return StagedDir + "/" + b.Compressed }
 
 func (s Staged) String() string {
 	return fmt.Sprintf("keep a blob for later (%d MB, sha256 %.12s)", (s.Blob.Transfer+1<<19)>>20, s.Blob.SHA256)

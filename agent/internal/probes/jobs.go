@@ -26,6 +26,7 @@ import (
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/services"
@@ -64,6 +65,7 @@ var jobs = map[string]job{
 	templates.KubeProxyService:         {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
 	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies are not enforced here", fault: "addon-down"},
 	templates.SignerService:            {try: signs, failure: "it does not answer"},
+	pools.Unit:                         {try: runsPools, failure: "it does not keep the pools at their size"},
 	templates.RenewTimer:               {try: reachesSigner, failure: "this host will not be able to renew its certificates", fault: "renewal"},
 }
 
@@ -144,7 +146,7 @@ func handshake(ctx context.Context, h *host.Host, to netip.AddrPort, config *tls
 	return nil
 }
 
-func readJSON[T templates.VIP | renewal.Plan | reconciler.Report | balancer.Status](h *host.Host, path string) (value T, err error) {
+func readJSON[T templates.VIP | renewal.Plan | reconciler.Report | balancer.Status | pools.Report](h *host.Host, path string) (value T, err error) {
 	text, err := os.ReadFile(h.Path(path))
 	if err != nil {
 		return value, err
@@ -153,6 +155,19 @@ func readJSON[T templates.VIP | renewal.Plan | reconciler.Report | balancer.Stat
 		return value, fmt.Errorf("%s: %w", path, err)
 	}
 	return value, nil
+}
+
+func runsPools(_ context.Context, h *host.Host) error {
+	report, err := readJSON[pools.Report](h, pools.ReportPath)
+	switch age := h.Now().Sub(report.Checked); {
+	case err != nil:
+		return err
+	case age > time.Minute:
+		return fmt.Errorf("its last report is %s old", age.Round(time.Second))
+	case report.Error != "":
+		return errors.New(report.Error)
+	}
+	return nil
 }
 
 // canStart checks the files of a service that a timer starts.

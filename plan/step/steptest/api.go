@@ -145,7 +145,7 @@ func (a *API) get(target *url.URL) ([]byte, error) {
 	if o, ok := a.objects[target.Path]; ok {
 		return o.json()
 	}
-	if slices.Contains([]string{"daemonsets", "deployments", "nodes", "runtimeclasses", "persistentvolumes", "pods", "poddisruptionbudgets", "secrets", "services", "statefulsets", "storageclasses", "volumeattachments"}, path.Base(target.Path)) {
+	if slices.Contains([]string{"configmaps", "daemonsets", "deployments", "nodes", "runtimeclasses", "persistentvolumes", "pods", "poddisruptionbudgets", "secrets", "services", "statefulsets", "storageclasses", "volumeattachments"}, path.Base(target.Path)) {
 		return a.list(target)
 	}
 	return nil, &host.StatusError{Code: http.StatusNotFound, Message: target.Path + " not found"}
