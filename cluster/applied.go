@@ -93,6 +93,11 @@ func (s State) removed(former, present inventory.Inventory) []string {
 	}
 	kept := provided(present)
 	all := slices.DeleteFunc(provided(former), func(one string) bool { return slices.Contains(kept, one) })
+	for _, had := range former.Pools {
+		if has, _ := present.Pool(had.Name); has.Max < had.Max {
+			all = append(all, fmt.Sprintf("the members of pool %s beyond %d", had.Name, has.Max))
+		}
+	}
 	former = former.Indexed()
 	for _, name := range query.Unlisted(present.Indexed(), s.Nodes, s.Members) {
 		if _, listed := former.Host(name); listed {

@@ -17,7 +17,7 @@
 //
 //   - install and change: [Cluster.Init], [Cluster.Adopt], [Cluster.Apply], [Cluster.Undo], [Cluster.Reset]
 //   - versions: [Cluster.Upgrade], [Cluster.Rollback], [Cluster.RollbackEtcd]
-//   - hosts: [Cluster.Join], [Cluster.Remove], [Cluster.Replace], [Cluster.Maintain], [Cluster.Roll]
+//   - hosts: [Cluster.Join], [Cluster.Remove], [Cluster.Replace], [Cluster.Maintain], [Cluster.Roll], [Cluster.Scale]
 //   - keys: [Cluster.RotateCA], [Cluster.RotateKeys]
 //   - disasters: [Cluster.Recover], [Cluster.Restore], [Cluster.SetUpStandby], [Cluster.Failover], [Cluster.Switchover]
 //

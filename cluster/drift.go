@@ -42,8 +42,9 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	if c.retired != nil {
 		return c.newDrift(), c.retired
 	}
-	c.start(func(inventory.Host, error) bool { return true })
+	c.reconnect(func(inventory.Host, error) bool { return true })
 	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
+	c.LoadMembers(ctx)
 	s, err := c.observe(ctx)
 	d, err := c.compare(ctx, s, err, g)
 	d.Issues = c.review(ctx, s, &comparison{s, d, err})

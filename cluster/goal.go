@@ -170,6 +170,7 @@ func (g Converge) guards(c *Cluster, s State) []error {
 		s.requireKeys(inv),
 		g.refuseStoppedSite(c, s),
 		s.requireAddonsCanStart(inv),
+		s.refuseAbandonedPools(inv),
 	}
 }
 
@@ -215,6 +216,9 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	if p, err = g.withEtcd(c, s, p.Without(s.isLeftOut)); err != nil {
+		return p, err
+	}
+	if p, err = s.withRevision(whole, p); err != nil {
 		return p, err
 	}
 	if len(g.Hosts) > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-project/muster/cluster/internal/health"
 	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -47,6 +48,7 @@ func sources(inv inventory.Inventory, r Runner) health.Sources {
 
 // Status returns how the cluster and its hosts are; see Look.
 func (c *Cluster) Status(ctx context.Context) (Status, error) {
+	c.LoadMembers(ctx)
 	c.Pool.LinkAll(ctx, c.Names())
 	// Hosts answer faster through their muster-node. One that hangs is asked without it.
 	reached := make(chan struct{})
@@ -64,6 +66,20 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	from.Differences = c.differences
 	from.Objects = c.objects
 	return health.Look(ctx, c.Inventory, hosts, from)
+}
+
+// Probe runs the probes of the health gate on some hosts, whose test pods also have to reach one on the node peer.
+// It returns the findings of each host, the causes first.
+func (c *Cluster) Probe(ctx context.Context, hosts []string, peer string) (map[string][]*diagnose.Finding, error) {
+	if len(hosts) == 0 {
+		return nil, nil
+	}
+	all, err := health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts, peer)
+	found := map[string][]*diagnose.Finding{}
+	for name, probes := range all {
+		found[name] = health.Errors(probes)
+	}
+	return found, err
 }
 
 // TestPods starts a pod on each node of the test, which has to reach pods of other nodes, the API and DNS.

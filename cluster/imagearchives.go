@@ -101,7 +101,7 @@ func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string
 		maps.Copy(digests, selected.Images)
 		lacking = append(lacking, a.Lacks(arch)...)
 		if len(selected.Images) > 0 {
-			c.serveImages(selected)
+			c.serveFile(selected.ID, func() (io.Reader, bool) { return selected.Open(), true })
 			steps = append(steps, step.ImageArchive{File: filepath.Base(a.Path), Arch: arch, Images: selected.Images, Content: selected.ID, Size: selected.Size})
 		}
 	}
@@ -115,13 +115,13 @@ func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string
 	return append(steps, step.ImagesUnpinned{Keep: slices.Sorted(maps.Keys(digests))}), nil
 }
 
-// serveImages adds a selection to the files of the pool.
-func (c *Cluster) serveImages(s imagearchive.Selection) {
+// serveFile adds content to the files of the pool.
+func (c *Cluster) serveFile(name string, open func() (io.Reader, bool)) {
 	others := c.Pool.Files
 	c.Pool.Files = func(sum string) (io.Reader, bool) {
 		switch {
-		case sum == s.ID:
-			return s.Open(), true
+		case sum == name:
+			return open()
 		case others != nil:
 			return others(sum)
 		}

@@ -140,7 +140,7 @@ func (s State) formerRoles(inv inventory.Inventory, h inventory.Host) []inventor
 // known returns an error for each name that neither the inventory nor the running
 // cluster has.
 func (s State) known(inv inventory.Inventory, hosts []string) error {
-	running := query.Unlisted(inv, s.Nodes, s.Members)
+	running := query.Unlisted(inventory.Inventory{}, s.Nodes, s.Members)
 	unknown := slices.DeleteFunc(slices.Clone(hosts), func(name string) bool { return slices.Contains(running, name) })
 	var errs []error
 	for _, err := range listed(inv, unknown) {

@@ -111,7 +111,11 @@ func (Remove) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	return c.withVolumes(ctx, s), nil
 }
 
-func (Replace) assess(ctx context.Context, c *Cluster, s State) (State, error) {
+func (g Replace) assess(ctx context.Context, c *Cluster, s State) (State, error) {
+	s, err := Converge{Hosts: []string{g.Host}}.assessPools(c, s)
+	if err != nil {
+		return s, err
+	}
 	return c.withImages(ctx, c.withVolumes(ctx, s))
 }
 

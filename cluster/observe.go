@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/cluster/internal/poolplan"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
@@ -69,6 +70,8 @@ type State struct {
 	volumes map[string][]string
 	// images are phases.Cluster.ImageSteps; see Assess.
 	images map[string]step.List
+	// poolInputs is nil unless the plan stores a revision for the pools; see Assess.
+	poolInputs *poolplan.Inputs
 }
 
 // hostPool is the part of pool.Pool that Observe needs.

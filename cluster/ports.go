@@ -32,6 +32,8 @@ type PortRule struct {
 type HostGroup struct {
 	Name      string       `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
+	// Subnets are those of pools, and replace the addresses in them.
+	Subnets []netip.Prefix `json:"subnets,omitempty"`
 }
 
 // customPorts is what the rules lack with a pod network of the user's.
@@ -47,8 +49,8 @@ func PortsOf(inv inventory.Inventory) Ports {
 		p.Rules = append(p.Rules, PortRule{o.From.Name, o.To.Name, o.Network, o.Ports, o.For})
 		for _, g := range []ports.Group{o.From, o.To} {
 			known := slices.ContainsFunc(p.Groups, func(have HostGroup) bool { return have.Name == g.Name })
-			if !known && len(g.Hosts) > 0 {
-				p.Groups = append(p.Groups, HostGroup{g.Name, g.Addresses()})
+			if !known && len(g.Hosts)+len(g.Subnets) > 0 {
+				p.Groups = append(p.Groups, HostGroup{g.Name, append([]netip.Addr{}, g.Addresses()...), g.Subnets})
 			}
 		}
 	}

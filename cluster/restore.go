@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
@@ -42,6 +43,8 @@ type Restore struct {
 	// Run identifies this restore: letters, digits and points.
 	Run    string
 	Ignore []string // as of Converge
+
+	hasPools bool // in the inventory of the backup
 }
 
 func (Restore) installs() {}
@@ -174,11 +177,11 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 		case id(member, "etcd", ""):
 			p.Tasks[i].Steps = g.beforeUnit(t.Steps)
 		case id(server, "control-plane", ""):
-			revoked, err := controlplane.Revocations(c.phases(s), s.Revocations...) // the backup lacks later ones
+			last, err := g.lastSteps(c, s)
 			if err != nil {
 				return p, err
 			}
-			p.Tasks[i].Steps = append(append(t.Steps, revoked...), step.Absent{Path: templates.RestoringPath})
+			p.Tasks[i].Steps = append(t.Steps, last...)
 		}
 	}
 	p.Tasks = append(append(p.Tasks, begin), keys...)
@@ -187,6 +190,15 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 		return p, &UnfitError{findings}
 	}
 	return p, cmp.Or(Converge{}.keepsBackups(s.Applied), p.Check()) // or the other hosts could not join
+}
+
+// lastSteps end the restore once its API server answers.
+func (g Restore) lastSteps(c *Cluster, s State) (step.List, error) {
+	steps, err := controlplane.Revocations(c.phases(s), s.Revocations...) // the backup lacks later ones
+	if g.hasPools || len(c.Inventory.Pools) > 0 {
+		steps = append(steps, pausePools())
+	}
+	return append(steps, step.Absent{Path: templates.RestoringPath}), err
 }
 
 // moved returns the state in which the marks have the inventory's addresses. A restore begins a new etcd, so that
@@ -283,6 +295,9 @@ func (g Restore) stop(inv inventory.Inventory, s State, member string) []plan.Ta
 			continue
 		}
 		t := plan.Task{Host: h.Name, Phase: "restore", Part: "stop"}
+		if slices.Contains(s.Facts[h.Name].Installed, pools.Unit) {
+			t.Steps = step.List{step.Stopped{Unit: pools.Unit}, step.Absent{Path: pools.CopyPath}}
+		}
 		for _, service := range []services.Service{services.VIP(), services.APIServer(), services.Scheduler(), services.ControllerManager(), services.Events(), services.Etcd()} {
 			if slices.ContainsFunc(service.Roles, h.Has) && (service.Wanted == nil || service.Wanted(inv)) {
 				t.Steps = append(t.Steps, step.Stopped{Unit: service.Unit})

@@ -159,6 +159,9 @@ func localUses(inv inventory.Inventory) []string {
 			all = append(all, "sends "+s.Password.Source()+" to the hosts, as the password of "+s.Name)
 		}
 	}
+	for _, p := range inv.Pools {
+		all = append(all, "sends "+p.Template.SSH.Keys[0]+" to the control planes")
+	}
 	for _, a := range inv.Attachments() {
 		all = append(all, "sends "+a.Path+" to the hosts")
 	}

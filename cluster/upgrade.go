@@ -89,6 +89,9 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 	if s, err = g.assessImages(ctx, c, s); err != nil {
 		return s, err
 	}
+	if s, err = g.assessPools(c, s); err != nil {
+		return s, err
+	}
 	if g.Drain.DeleteLocalData {
 		s = c.withVolumes(ctx, s)
 	}

@@ -44,9 +44,15 @@ func ValidateChecks(checks []string) error {
 	return errors.Join(errs...)
 }
 
-// start begins a workflow. A cluster from Open gets new connections: a pool remembers hosts that have failed,
+// start begins a workflow.
+func (c *Cluster) start(ctx context.Context, leaveOut func(inventory.Host, error) bool) {
+	c.reconnect(leaveOut)
+	c.holdPools(ctx)
+}
+
+// reconnect gives a cluster from Open new connections: a pool remembers hosts that have failed,
 // and those that were reset since.
-func (c *Cluster) start(leaveOut func(inventory.Host, error) bool) {
+func (c *Cluster) reconnect(leaveOut func(inventory.Host, error) bool) {
 	if c.LeaveOut = leaveOut; !c.opened.IsZero() {
 		c.use(c.Pool.Bundle, "")
 	}

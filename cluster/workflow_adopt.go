@@ -22,7 +22,7 @@ func (c *Cluster) Adopt(ctx context.Context, g Adopt, preview func(plan.Report))
 	if _, err := c.readArchives(ctx); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(nil)
+	c.start(ctx, nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, g)

@@ -19,7 +19,7 @@ import (
 // Init installs the cluster, tests a pod on every node, and creates the first backup. Errors of the checks in
 // ignore are warnings.
 func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
-	c.start(nil)
+	c.start(ctx, nil)
 	r, err := c.apply(ctx, change{Converge: Converge{Ignore: ignore}, installs: true})
 	if err != nil || !r.Done {
 		return r, err
@@ -40,7 +40,7 @@ func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (R
 	if len(hosts) == 0 {
 		return Result{}, errors.New("no host is named")
 	}
-	c.start(AbsentOthers(hosts...))
+	c.start(ctx, AbsentOthers(hosts...))
 	return c.apply(ctx, change{Converge: Converge{Hosts: hosts, Ignore: ignore}, installs: true})
 }
 
@@ -74,7 +74,7 @@ type ApplyOptions struct {
 // Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
 // Without Drain.Timeout it refuses changes for which pods have to move.
 func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
-	c.start(Absent)
+	c.start(ctx, Absent)
 	if o.All {
 		c.LeaveOut = nil
 	}
@@ -245,13 +245,13 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 
 // RotateKeys encrypts all Secrets with a new key.
 func (c *Cluster) RotateKeys(ctx context.Context) (Result, error) {
-	c.start(nil)
+	c.start(ctx, nil)
 	return c.applyGoal(ctx, RotateKeys{}, c.ControlPlanes()...)
 }
 
 // RunSample runs a Deployment, and waits until its Service answers on every node.
 func (c *Cluster) RunSample(ctx context.Context) (Result, error) {
-	c.start(Absent)
+	c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, Sample{})
 	if err != nil {
 		return Result{}, err

@@ -44,7 +44,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if err := errors.Join(c.Validate(Standby{}), ValidateChecks(o.Ignore)); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(Absent)
+	c.start(ctx, Absent)
 	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	if o.Force && len(c.Inventory.Backup.Copies) > 0 {
 		// Its backups would be the newest ones among those of the cluster that serves.

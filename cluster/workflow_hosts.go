@@ -21,7 +21,7 @@ import (
 
 // Remove takes hosts out of the cluster, after a question. Without a timeout for the drain their pods end at once.
 func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
-	c.start(nil)
+	c.start(ctx, nil)
 	g.Hosts = union(g.Hosts, nil)
 	r, err := c.planRemoval(ctx, g)
 	if err != nil {
@@ -98,13 +98,13 @@ func (c *Cluster) Replace(ctx context.Context, g Replace) (Result, error) {
 	if _, err := c.readArchives(ctx); err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(AbsentOthers(g.Host))
+	c.start(ctx, AbsentOthers(g.Host))
 	return c.applyGoal(ctx, g, g.Host)
 }
 
 // Maintain empties a host, or returns it to service.
 func (c *Cluster) Maintain(ctx context.Context, g Maintain) (Result, error) {
-	c.start(Absent) // the host itself may still be starting
+	c.start(ctx, Absent) // the host itself may still be starting
 	r, err := c.planFor(ctx, g, g.Host)
 	if err != nil {
 		return r, unchanged(err)
@@ -133,7 +133,7 @@ func (c *Cluster) planFor(ctx context.Context, g Goal, hosts ...string) (Result,
 
 // Recover continues etcd with the data of one host, after a question if that removes other members.
 func (c *Cluster) Recover(ctx context.Context, g Recover) (Result, error) {
-	c.start(AbsentOthers(g.Host))
+	c.start(ctx, AbsentOthers(g.Host))
 	r, err := c.planFor(ctx, g, g.Host)
 	if err != nil {
 		return r, unchanged(err)
@@ -153,7 +153,7 @@ func (c *Cluster) Roll(ctx context.Context, g Rolling) (r Result, err error) {
 	if err := ValidateChecks(g.Ignore); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(AbsentOthers(g.Hosts...))
+	c.start(ctx, AbsentOthers(g.Hosts...))
 	g.Run = cmp.Or(g.Run, runName())
 	s, err := c.observeFor(ctx, g, g.Hosts...)
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
@@ -26,7 +27,7 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 		return State{}, nil, err
 	}
 	hosts = c.orAll(hosts)
-	c.start(func(inventory.Host, error) bool { return true })
+	c.start(ctx, func(inventory.Host, error) bool { return true })
 	s, err := c.observe(ctx, hosts...)
 	if err == nil {
 		trySandboxes(ctx, query.ReadOnly{Pool: c.Pool}, s.Facts, hosts)
@@ -43,7 +44,7 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 // PutAside puts aside what other clusters have left on the named hosts, or all, unless it is in use.
 func (c *Cluster) PutAside(ctx context.Context, hosts ...string) (Result, error) {
 	g := PutAside{c.orAll(hosts)}
-	if c.start(nil); c.retired != nil {
+	if c.start(ctx, nil); c.retired != nil {
 		return Result{}, c.retired
 	}
 	s, err := c.observeFor(ctx, g, g.Hosts...)
@@ -66,7 +67,7 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 		return f, err
 	}
 	defer func(key string) { c.BackupKey = key }(c.BackupKey) // a key that is not saved must not encrypt backups
-	c.start(Absent)
+	c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, g, g.Hosts...)
 	if err == nil && s.New(c.Names()) { // as Apply does, whose plan depends on it
 		s, err = c.TryPodAddresses(ctx, s, g.Hosts...)
@@ -130,6 +131,6 @@ func (c *Cluster) noteApplied(a *Applied) {
 
 func (c *Cluster) warnUnlisted(s State) {
 	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
-		c.warn(wording.UnlistedWarning(name))
+		c.warn(cmp.Or(pools.LeftOutWarning(c.Inventory, name), wording.UnlistedWarning(name)))
 	}
 }

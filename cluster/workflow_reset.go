@@ -32,7 +32,7 @@ type ResetOptions struct {
 // the backups on this computer, and returns them, the newest first. Hosts that cannot be reached are errors, and do
 // not stop the others.
 func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []SavedBackup, err error) {
-	c.start(NotConnected)
+	c.start(ctx, NotConnected)
 	if r, err = c.planFor(ctx, Reset{}); err != nil {
 		return r, nil, unchanged(err)
 	}
@@ -89,7 +89,7 @@ func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (s
 		backups = fmt.Sprintf("Its backups are saved in %s first; they have neither images nor the content of volumes.", dir)
 	}
 	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, the volumes of local-path included: %s.\n%s\n%s",
-		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Names())), serves, backups), nil
+		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Names())), serves, backups) + c.leftByReset(), nil
 }
 
 // notReset returns an error for each host that a reset left out.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
@@ -39,7 +40,7 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(Absent)
+	c.start(ctx, Absent)
 	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	r, err := c.planRestore(ctx, a, former, o.Ignore)
 	if err != nil {
@@ -56,7 +57,8 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 
 // planRestore plans the beginning of the cluster on one or two hosts. former is the inventory of the backup's cluster.
 func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (r Result, err error) {
-	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore}
+	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore, hasPools: len(former.Pools) > 0}
+	c.setMembers(pools.Records{}, pools.Member.Serves) // the restored pools are paused
 	g.EncryptionKeys, err = encryptionKeys(a)
 	if err := cmp.Or(err, ValidateChecks(ignore), c.Validate(g)); err != nil {
 		return r, err
@@ -87,6 +89,9 @@ func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string)
 	r, err := c.applyRestored(ctx, ignore)
 	if err != nil {
 		return r, err
+	}
+	if len(c.Inventory.Pools) > 0 {
+		c.emit(EventAchieved, "next: the pools are paused. Unless this is a drill, run `muster scale --resume`, and then `muster apply`")
 	}
 	for _, name := range absent {
 		c.emit(EventAchieved, fmt.Sprintf("next: muster replace %s, once its machine was erased or replaced", name))

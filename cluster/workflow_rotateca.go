@@ -79,7 +79,7 @@ func (c *Cluster) RotateCA(ctx context.Context, o RotateOptions) (r Rotation, er
 	if o.Until = cmp.Or(o.Until, StageSwitch); o.Abort {
 		g.To, o.Until = pki.Former, StageDrop
 	}
-	c.start(Absent)
+	c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, g)
 	if err = cmp.Or(err, c.Runs(s)); err == nil {
 		err = c.chooseBackupKey(s, !c.Options.DryRun)

@@ -46,7 +46,7 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 	if err != nil {
 		return r, unchanged(err)
 	}
-	c.start(nil)
+	c.start(ctx, nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, Standby{Sources: sources, Ignore: ignore})
@@ -93,7 +93,7 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 		return r, unchanged(err)
 	}
 	defer first.Close()
-	c.start(nil)
+	c.start(ctx, nil)
 	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	s, err := c.survey(ctx)
 	if err != nil {
@@ -105,6 +105,7 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 		return c.resume(ctx, s, o)
 	}
 	if err = c.canRestore(ctx, s, first, o); err == nil {
+		first.holdPools(ctx)                                  // their pods have to stop, too
 		r, err = first.planFor(ctx, StandDown{Servers: true}) // all hosts: one that goes on would run its pods twice
 	}
 	if err != nil {

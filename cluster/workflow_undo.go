@@ -16,7 +16,7 @@ import (
 // Undo restores what the last run has changed, after a question. Before that it calls preview, unless it is nil, with the runs
 // and the steps. The report has no tasks if nothing is left to undo.
 func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Report)) (r Result, err error) {
-	c.start(func(h inventory.Host, err error) bool { return Absent(h, err) || errors.Is(err, pool.ErrNotInstalled) })
+	c.start(ctx, func(h inventory.Host, err error) bool { return Absent(h, err) || errors.Is(err, pool.ErrNotInstalled) })
 	defer func(guest bool) { c.Pool.Guest = guest }(c.Pool.Guest)
 	c.Pool.Guest = true // another muster-node would be a change of its own
 	s, err := c.observeFor(ctx, Undo{})

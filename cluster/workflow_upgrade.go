@@ -72,7 +72,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 	if err := c.openBundle(NeedAll); err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(Absent)
+	c.start(ctx, Absent)
 	return c.apply(ctx, g)
 }
 
@@ -111,7 +111,7 @@ func (c *Cluster) setVersion(version string) (write func() error, _ error) {
 func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err error) {
 	undo := c.keepInventory()
 	defer func() { undo() }()
-	c.start(Absent)
+	c.reconnect(Absent)
 	original, to := c.Inventory.Kubernetes, o.version()
 	if to == "" {
 		if to, err = c.previousVersion(ctx); err != nil {
@@ -124,6 +124,7 @@ func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err
 		return r, err
 	}
 	c.use(c.finder().OfThisRelease(b))
+	c.holdPools(ctx)
 	if err := c.canReturn(ctx); err != nil {
 		return r, unchanged(err)
 	}
@@ -200,7 +201,7 @@ func (c *Cluster) RollbackEtcd(ctx context.Context, bundle string) (r Result, er
 	}
 	undo := c.keepInventory()
 	c.use(b, note)
-	c.start(Absent)
+	c.start(ctx, Absent)
 	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); !r.Done {
 		undo()
 	} else if err == nil {

@@ -73,6 +73,7 @@ func Ask[T any](ctx context.Context, f Fleet, ask func(context.Context, *cluster
 	}
 	Each(ctx, len(all), f.AtOnce, func(i int) {
 		all[i].Err = f.with(all[i].Cluster, Asking, func(c *cluster.Cluster) (err error) {
+			c.LoadMembers(ctx)
 			all[i].Value, err = ask(ctx, c)
 			return err
 		})

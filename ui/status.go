@@ -169,6 +169,9 @@ func overviewPage(r *request) {
 		s.tile("Kubernetes", versions(st), "the inventory has "+r.cluster.Inventory.Kubernetes)
 		s.tile("Last backup", lastBackup(st, s.at), "")
 		s.tile("First certificate expires", certificate, first.Name)
+		for _, p := range st.Pools {
+			s.tile("Pool "+p.Name, text(fmt.Sprintf("%d of %d ready", p.Ready, p.Size)), fmt.Sprintf("%d to %d members", p.Min, p.Max))
+		}
 		for _, h := range st.Hosts {
 			how := hostState(h)
 			s.Map = append(s.Map, cell{Text: h.Name + ": " + how.Text, URL: r.to("host", "host", h.Name), State: how.State})

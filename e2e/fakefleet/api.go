@@ -92,7 +92,7 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 		return []byte("ok"), nil
 	}
 	if node, is := strings.CutSuffix(c.Path, "/proxy/healthz/ping"); is {
-		return m.fleet.byName[path.Base(node)].ping()
+		return m.fleet.byNode[path.Base(node)].ping()
 	}
 	api := m.fleet.api
 	at, query, _ := strings.Cut(c.Path, "?")
@@ -112,7 +112,7 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 	if err == nil && c.Method == http.MethodGet && slices.Contains([]string{"deployments", "daemonsets"}, path.Base(path.Dir(at))) {
 		return available(body)
 	}
-	if node := m.fleet.byName[path.Base(at)]; node != nil && c.Method == http.MethodDelete {
+	if node := m.fleet.byNode[path.Base(at)]; node != nil && c.Method == http.MethodDelete {
 		node.reported = ""
 	}
 	return body, err
@@ -144,7 +144,8 @@ func (m *Machine) nodeReady() bool {
 // report does what the kubelet and the controllers do for a node. Unlike they, it notices at once that a
 // kubelet has ended.
 func (m *Machine) report() {
-	f, at := m.fleet, "/api/v1/nodes/"+m.Name
+	m.followMark()
+	f, at := m.fleet, "/api/v1/nodes/"+m.node
 	controllers := f.serving(templates.ControllerManagerService)
 	reports := m.active(templates.KubeletService) && m.anyServer() != nil
 	if controllers == nil || !reports && f.api.Object(at) == nil {
@@ -157,7 +158,7 @@ func (m *Machine) report() {
 	}
 	if status != m.reported {
 		if f.api.Object(at) == nil {
-			f.api.Add(at, fmt.Sprintf("{apiVersion: v1, kind: Node, spec: {podCIDR: 10.%d.%d.0/24}}", 128+m.index/256, m.index%256))
+			f.api.Add(at, fmt.Sprintf("{apiVersion: v1, kind: Node, spec: {podCIDR: 10.%d.%d.0/24%s}}", 128+m.index/256, m.index%256, m.startupTaint()))
 		}
 		patch := host.Call{Method: http.MethodPatch, Path: at, ContentType: "application/merge-patch+json", Body: []byte(`{"status":{` + status + `}}`)}
 		if _, err := f.api.Call(context.Background(), host.Credentials{}, patch); err != nil {
@@ -172,7 +173,7 @@ func (m *Machine) report() {
 
 // issueServing gives the kubelet its serving certificate.
 func (m *Machine) issueServing(by *Machine) error {
-	r := pki.Request{Name: "serving", CA: pki.KubeletServing, CommonName: "system:node:" + m.Name, Usages: []pki.Usage{pki.ServerAuth}, Validity: pki.LeafValidity}
+	r := pki.Request{Name: "serving", CA: pki.KubeletServing, CommonName: "system:node:" + m.node, Usages: []pki.Usage{pki.ServerAuth}, Validity: pki.LeafValidity}
 	key, err := pki.NewKey()
 	if err != nil {
 		return err

@@ -99,6 +99,7 @@ type Fleet struct {
 	options   Options
 	shape     Shape
 	byName    map[string]*Machine
+	byNode    map[string]*Machine
 	byPort    map[string]*Machine // by the address of SSH
 	byAddress map[netip.Addr]*Machine
 	work      sync.WaitGroup
@@ -127,7 +128,7 @@ type Counts struct {
 // Start boots machines, and writes an inventory with all of them.
 func Start(o Options) (_ *Fleet, err error) {
 	o.Bundles = cmp.Or(o.Bundles, filepath.Join(o.Dir, "bundles"))
-	f := &Fleet{options: o, byName: map[string]*Machine{}, byPort: map[string]*Machine{}, byAddress: map[netip.Addr]*Machine{}}
+	f := &Fleet{options: o, byName: map[string]*Machine{}, byNode: map[string]*Machine{}, byPort: map[string]*Machine{}, byAddress: map[netip.Addr]*Machine{}}
 	f.api = steptest.NewAPI(failer{f})
 	defer func() {
 		if err != nil {
@@ -148,10 +149,11 @@ func Start(o Options) (_ *Fleet, err error) {
 			name = fmt.Sprint("w-", i+1-o.ControlPlanes)
 		}
 		m := &Machine{
-			Name: name, Root: filepath.Join(o.Dir, "hosts", name), fleet: f, index: i,
+			Name: name, node: name, Root: filepath.Join(o.Dir, "hosts", name), fleet: f, index: i,
 			Address: netip.AddrFrom4([4]byte{198, 18, byte(i / 250), byte(i%250 + 1)}), // RFC 2544
 		}
 		f.Machines, f.byName[name] = append(f.Machines, m), m
+		f.byNode[name] = m
 	}
 	for _, m := range f.Machines {
 		if err := errors.Join(m.create(), m.listen(operator)); err != nil {
@@ -200,8 +202,8 @@ func (f *Fleet) Counts() Counts {
 	return c
 }
 
-// dial connects the operator to the SSH server of a machine, in memory.
-func (f *Fleet) dial(_ context.Context, _, address string) (net.Conn, error) {
+// Dial connects the operator to the SSH server of a machine, in memory.
+func (f *Fleet) Dial(_ context.Context, _, address string) (net.Conn, error) {
 	m := f.byPort[address]
 	if m == nil {
 		return nil, refused(address)

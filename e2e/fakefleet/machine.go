@@ -50,6 +50,7 @@ type Machine struct {
 	processes map[*process]bool
 	listening map[netip.AddrPort]int // ports that agents have opened for a test
 	ports     map[netip.AddrPort]*port
+	node      string // the name of its node; see followMark
 	reported  string // the last status of its node
 	lane      laneState
 }

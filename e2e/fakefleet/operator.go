@@ -159,7 +159,7 @@ func (f *Fleet) Cluster(locked bool) (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool.Pool{Inventory: inv, Bundle: b, Locked: locked, SSH: ssh.Options{Dial: f.dial}}
+	p := &pool.Pool{Inventory: inv, Bundle: b, Locked: locked, SSH: ssh.Options{Dial: f.Dial}}
 	return &cluster.Cluster{Inventory: inv, Source: source, Artifacts: b, Pool: p, LeaveOut: cluster.Absent, ManualBackups: true}, nil
 }
 

@@ -121,6 +121,7 @@ type handler struct {
 }
 
 func (h handler) Handle(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
+	h.noteDeparture(r.Steps)
 	switch r.Op {
 	case protocol.OpListen:
 		return h.listenOn(ctx, r.Ports, w)

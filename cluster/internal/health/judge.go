@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
@@ -21,10 +22,10 @@ var (
 	// suspects are warnings, unless they can explain an error.
 	suspects = []string{"host-check", "conntrack-full", "keys-lost", "last-run", "drift"}
 	// warnings explain nothing.
-	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down", "workers-closed"}
+	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down", "workers-closed", "pool-strays"}
 	// aside are faults and units that are not on the way of a user's request.
 	aside = []string{
-		"backup-fails", "renewal", "certificates-end", "version-skew", "node-unlisted", "api-cut-off",
+		"backup-fails", "renewal", "certificates-end", "version-skew", "node-unlisted", "api-cut-off", "pool-stuck", "pools-paused", pools.Unit,
 		templates.ApproverService, templates.SignerService, templates.BackupTimer, templates.RenewTimer, templates.VIPService,
 	}
 	// traffic are the faults of connections from pods, whose other end may be on any host.

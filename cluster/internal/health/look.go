@@ -125,6 +125,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.addLostQuorum(l.factsOfAll())
 	l.addUnlisted()
 	l.addClosedWorkers()
+	l.addPools(ctx)
 	l.conclude(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
 		return Status{}, context.Cause(ctx)

@@ -99,6 +99,18 @@ func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []st
 	return all, context.Cause(ctx)
 }
 
+// Errors returns the findings that make a host unhealthy, the causes first.
+func Errors(probes diagnose.Probes) []*diagnose.Finding {
+	var found []*diagnose.Finding
+	for name, f := range probes {
+		if f != nil && name != ProbeAdmission && severityOf(*f) == diagnose.Error {
+			found = append(found, f)
+		}
+	}
+	slices.SortFunc(found, Compare)
+	return found
+}
+
 // examine has a host probe itself. Units that the inventory does not want there may be left from an earlier one, and do not count.
 func (l *look) examine(ctx context.Context, i int) error {
 	hosts, ok := l.hosts.(examiner)

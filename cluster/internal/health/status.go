@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/pools"
 )
 
 // Status is how a cluster is; it is what `muster status -o json` prints.
@@ -31,6 +32,8 @@ type Status struct {
 	ReturnsTo string `json:"returnsTo,omitempty"`
 	// Unlisted are hosts of the cluster that the inventory does not have.
 	Unlisted []string `json:"unlisted,omitempty"`
+	// Pools is empty if the inventory has none, or if no API server answers.
+	Pools []pools.Status `json:"pools,omitempty"`
 }
 
 // Host is how one host is. It is well if it has no findings that count.

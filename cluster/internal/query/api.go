@@ -109,6 +109,6 @@ func Unlisted(inv inventory.Inventory, nodes map[string]diagnose.Node, members [
 	inv = inv.Indexed()
 	return slices.DeleteFunc(slices.Compact(running), func(name string) bool {
 		_, listed := inv.Host(name)
-		return listed
+		return listed || slices.ContainsFunc(inv.Pools, func(p inventory.Pool) bool { return slices.Contains(p.Pending, name) })
 	})
 }

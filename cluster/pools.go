@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// PoolStatus is the size of a worker pool, with its members and its problems.
+type PoolStatus = pools.Status
+
+// LoadMembers adds the current members of the pools to Inventory.Hosts. Workflows and Status call it themselves.
+// Members that cannot be read are left out, and so are those of paused pools, which may belong to another copy of the
+// cluster. Both then count as nodes that the inventory does not have.
+func (c *Cluster) LoadMembers(ctx context.Context) {
+	c.loadMembers(ctx, c.shell(), pools.Member.Settled)
+}
+
+// shell returns a Runner that neither uploads muster-node nor locks a host.
+func (c *Cluster) shell() Runner { return struct{ Runner }{c.Pool} }
+
+func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(pools.Member) bool) {
+	if len(c.Inventory.Pools) == 0 {
+		return
+	}
+	records, err := query.Pools(ctx, c.Inventory, c.ControlPlanes(), r)
+	if err != nil {
+		records, _ = query.CopiedPools(ctx, c.ControlPlanes(), c.shell()) // a new cluster has neither
+	}
+	if records.Paused != "" {
+		records = pools.Records{}
+	}
+	c.setMembers(records, chosen)
+}
+
+func (c *Cluster) setMembers(records pools.Records, chosen func(pools.Member) bool) {
+	inv, err := records.Extend(c.Inventory, chosen)
+	if err != nil {
+		c.warn("left out: " + err.Error())
+	}
+	c.Inventory = inv
+	c.Pool.SetInventory(inv)
+}
+
+// holdPools loads the members after it has locked the control planes. While these are locked, no member joins or leaves,
+// so those that are being drained count as hosts, too.
+func (c *Cluster) holdPools(ctx context.Context) {
+	if len(c.Inventory.Pools) == 0 || !c.Pool.Locked || c.Pool.Bundle == nil {
+		c.LoadMembers(ctx)
+		return
+	}
+	c.Pool.LinkAll(ctx, c.ControlPlanes())
+	r := c.shell()
+	for _, name := range c.ControlPlanes() {
+		if _, err := query.CopiedPools(ctx, []string{name}, c.shell()); err == nil {
+			_, _ = c.Pool.Host(ctx, name) // the workflow gets the same error
+			r = query.ReadOnly{Pool: c.Pool}
+		}
+	}
+	c.loadMembers(ctx, r, pools.Member.Serves)
+}
+
+// ScaleOptions are the options of Scale.
+type ScaleOptions struct {
+	// Sizes are the new sizes, by pool.
+	Sizes map[string]int
+	// Resume ends the pause that follows a restore or a failover, after a question.
+	Resume bool
+}
+
+// Scale records the sizes of pools, and returns the status of all. It does not wait: the control planes
+// add or remove the members. With the zero options it changes nothing.
+func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, error) {
+	if err := o.validate(c.Inventory); err != nil {
+		return nil, err
+	}
+	on, err := query.First(ctx, c.ControlPlanes(), func(ctx context.Context, name string) (string, error) {
+		_, err := query.Get(ctx, c.Inventory, []string{name}, c.shell(), "/readyz")
+		return name, errors.Join(err, checkMark(ctx, c.shell(), c.Inventory, name))
+	})
+	if err != nil {
+		return nil, err
+	}
+	records, err := query.Pools(ctx, c.Inventory, []string{on}, c.shell())
+	if err != nil {
+		return nil, err
+	}
+	entries, err := c.scaleEntries(ctx, records, o)
+	if err != nil || len(entries) == 0 {
+		return records.Status(c.Inventory), err
+	}
+	patch, err := json.Marshal(map[string]map[string]string{"data": entries})
+	if err != nil {
+		return nil, err
+	}
+	written, err := query.Kubectl(ctx, c.Inventory, c.shell(), on, "patch", "--namespace="+kube.System, "configmap", pools.ConfigMap, "--type=merge", "--output=json", "--patch="+string(patch))
+	if err != nil {
+		return nil, fmt.Errorf("write the records of the pools: %w", err)
+	}
+	records, err = pools.Decode(written)
+	return records.Status(c.Inventory), err
+}
+
+func (o ScaleOptions) validate(inv inventory.Inventory) error {
+	var known []string
+	for _, p := range inv.Pools {
+		known = append(known, p.Name)
+	}
+	if len(known) == 0 {
+		return errors.New("the inventory has no pools: see `muster help pools`, or add a host with `muster join`")
+	}
+	for name, size := range o.Sizes {
+		switch p, ok := inv.Pool(name); {
+		case !ok:
+			return fmt.Errorf("the inventory has no pool %q: its pools are %s", name, strings.Join(known, ", "))
+		case size < p.Min || size > p.Max:
+			return fmt.Errorf("pool %s can have %d to %d members: for %d, change min or max in the inventory, and run `muster apply` first", name, p.Min, p.Max, size)
+		}
+	}
+	return nil
+}
+
+// scaleEntries returns the entries of the ConfigMap that have to be written.
+func (c *Cluster) scaleEntries(ctx context.Context, records pools.Records, o ScaleOptions) (map[string]string, error) {
+	if records.Version == "" {
+		return nil, errors.New("the cluster has no pools yet: run `muster apply` first")
+	}
+	entries := map[string]string{}
+	for name, size := range o.Sizes {
+		if records.Pools[name].External {
+			return nil, fmt.Errorf("pool %s joins all machines that its driver lists: change their number with the program that creates them", name)
+		}
+		entries[pools.SizePrefix+name] = strconv.Itoa(size)
+	}
+	if !o.Resume || records.Paused == "" {
+		return entries, nil
+	}
+	entries[pools.PausedKey] = ""
+	var members []string
+	for _, p := range records.Status(c.Inventory) {
+		for _, m := range p.Members {
+			members = append(members, m.Name)
+		}
+	}
+	text := fmt.Sprintf("The pools are paused: %s. Do not continue if another copy of cluster %s still runs, as in a drill.", records.Paused, c.Inventory.Cluster)
+	if len(members) > 0 {
+		text += " This cluster will take over the following machines, and delete those that are not its nodes: " + prose.ShortList(members) + "."
+	}
+	return entries, c.ask(ctx, Question{Text: text})
+}
+
+// pausePools returns the step with which a restored cluster begins.
+func pausePools() step.Step {
+	return step.Entries{
+		As: phases.Cluster{}.AsAdmin(), Path: kube.SystemConfigMaps, Name: pools.ConfigMap,
+		Data: map[string]string{pools.PausedKey: "the cluster was restored from a backup"},
+	}
+}
+
+// refuseAbandonedPools returns an error if the inventory lacks a pool that has members, whose machines would never be deleted.
+func (s State) refuseAbandonedPools(inv inventory.Inventory) error {
+	for _, h := range inv.WithRole(inventory.ControlPlane) {
+		for _, name := range s.Facts[h.Name].Pools {
+			if _, ok := inv.Pool(name); !ok {
+				return &RefusedError{"pool " + name, "still has members, and the inventory does not have it: " +
+					"add it again with `min: 0` and `max: 0`, run `muster apply`, and wait until `muster scale` shows no members"}
+			}
+		}
+	}
+	return nil
+}
+
+// leftByReset describes the machines of pools that outlast the cluster. It is empty if there are none.
+func (c *Cluster) leftByReset() string {
+	var left []string
+	for _, p := range c.Inventory.Pools {
+		left = append(left, p.Pending...)
+		if p.Driver.Path != "" {
+			left = append(left, names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return h.Pool != p.Name }))...)
+		}
+	}
+	if len(left) == 0 {
+		return ""
+	}
+	return "\nThe machines of these pool members keep running, unless you scale their pools to 0 first: " + strings.Join(left, ", ") + "."
+}
