@@ -195,6 +195,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
 	$(GO) run ./e2e/bench/outages -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/upgrade -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/daily -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/pools -out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --growth --out docs/benchmarks.md
 	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md

@@ -77,6 +77,7 @@ func catalogue(kubernetes string) []recipe {
 		agnhost(),
 		own("muster-node", "./cmd/muster-node"),
 		own("muster-etcd", "./cmd/muster-etcd"),
+		own("muster-pools", "./cmd/muster-pools"),
 		own("muster-proxier", "./cmd/muster-proxier"),
 		own("containerd-shim-muster-v2", "./cmd/containerd-shim-muster-v2"),
 		proxierImage(),

@@ -20,8 +20,8 @@ var layers = [][]string{
 	{"internal", "docs"},
 	{"backup", "kubernetes", "addons/catalogue"},
 	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "upgrade/apiuse"},
-	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/inventoryfile", "deploy", "release"},
-	{"bundle/build", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
+	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/pools", "internal/inventoryfile", "deploy", "release"},
+	{"bundle/build", "internal/pools/revision", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
 	{"diagnose", "internal/bundles", "services", "plan/history"},
 	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
@@ -125,6 +125,7 @@ func TestPrograms(t *testing.T) {
 			"go.etcd.io/etcd", module + "proxier", module + "agent/approver",
 		},
 		"./cmd/muster-node":    {"k8s.io/client-go", "go.etcd.io/etcd", "google.golang.org/grpc", module + "phases", module + "pool", module + "remote/ssh", module + "bundle"},
+		"./cmd/muster-pools":   {"k8s.io/client-go", "k8s.io/api/", "go.etcd.io/etcd"}, // it idles in less than 40 MB
 		"./cmd/muster-etcd":    append(in(module, installer), "k8s.io/"),
 		"./cmd/muster-proxier": in(module, installer),
 		"./shim/...": append(in(module, installer), // it runs once for each pod: keep it small
@@ -169,7 +170,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"github.com/mdlayher/ndp":                {"vip"},
 		"github.com/google/nftables":             {"proxier/kernel", "proxier/takeover", "proxier/neighbours", "agent/reconciler", "vip", "e2e"},
 		"github.com/hashicorp/yamux":             {"agent/protocol"},
-		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "proxier/daemon", "etcd", "shim"},
+		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "proxier/daemon", "etcd", "shim", "cmd/internal/poolscmd"},
 		"go.etcd.io/etcd":                        {"etcd"},
 		"k8s.io/client-go":                       {"proxier/daemon", "e2e"},
 		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},

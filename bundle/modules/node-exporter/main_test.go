@@ -87,6 +87,7 @@ func TestServices(t *testing.T) {
 	write(t, host, groups+"kube-scheduler.service/cgroup.events", "populated 0\nfrozen 0\n")
 	write(t, host, "run/muster/reconciler.json", `{"checked": "2027-01-15T08:00:00Z", "strayPods": 2, "repairs": {"routes": 3}, "last": {"part": "routes"}, "errors": {"bridge": "exists"}}`)
 	write(t, host, "run/muster/renewal.json", `{"time": "2027-01-15T08:00:00Z", "errors": ["a", "b"]}`)
+	write(t, host, "run/muster/pools.json", `{"Pools": {"batch": {"Size": 3, "Ready": 2, "Problems": 1}}}`)
 	ca, _ := issue(t, "kubernetes", nil).pem(t)
 	write(t, host, "etc/kubernetes/pki/ca.crt", ca)
 	write(t, host, "run/muster-backup/metrics.prom", "# HELP muster_backups Number.\n# TYPE muster_backups gauge\nmuster_backups 8\n")
@@ -94,6 +95,9 @@ func TestServices(t *testing.T) {
 muster_backups 8
 muster_certificate_not_after_timestamp_seconds{ca="true",path="/etc/kubernetes/pki/ca.crt"} 4e+09
 muster_certificate_not_before_timestamp_seconds{ca="true",path="/etc/kubernetes/pki/ca.crt"} 1.7e+09
+muster_pool_problems{pool="batch"} 1
+muster_pool_ready_members{pool="batch"} 2
+muster_pool_size{pool="batch"} 3
 muster_reconciler_checked_timestamp_seconds 1.8e+09
 muster_reconciler_errors 1
 muster_reconciler_repairs{part="routes"} 3

@@ -30,7 +30,7 @@ import (
 func daemons() []string {
 	return []string{
 		"flanneld", "kube-controller-manager", "kube-scheduler",
-		"muster-addresses", "muster-approver", "muster-balancer", "muster-events", "muster-reconciler", "muster-shim", "muster-signer", "muster-vip",
+		"muster-addresses", "muster-approver", "muster-balancer", "muster-events", "muster-pools", "muster-reconciler", "muster-shim", "muster-signer", "muster-vip",
 	}
 }
 
@@ -50,7 +50,7 @@ func (m metrics) gauge(name, help string, value float64, labels prometheus.Label
 
 // Collect reads the state of all services.
 func (s services) Collect(to chan<- prometheus.Metric) {
-	errs := errors.Join(s.daemons(to), s.reconciler(to), s.renewal(to), s.certificates(to))
+	errs := errors.Join(s.daemons(to), s.reconciler(to), s.renewal(to), s.pools(to), s.certificates(to))
 	if errs != nil {
 		slog.Error("the state of some services cannot be read", "error", errs)
 	}
@@ -117,6 +117,23 @@ func (s services) renewal(to metrics) error {
 	}
 	to.gauge("renewal_timestamp_seconds", "Time at which muster-renew last checked the certificates of this host.", seconds(run.Time), nil)
 	to.gauge("renewal_errors", "Errors of that run.", float64(len(run.Errors)), nil)
+	return nil
+}
+
+// pools reads the report of muster-pools.
+func (s services) pools(to metrics) error {
+	var report struct {
+		Pools map[string]struct{ Size, Ready, Problems float64 }
+	}
+	if found, err := s.read("run/muster/pools.json", &report); !found {
+		return err
+	}
+	for name, p := range report.Pools {
+		pool := prometheus.Labels{"pool": name}
+		to.gauge("pool_size", "Members that a worker pool should have.", p.Size, pool)
+		to.gauge("pool_ready_members", "Members of a worker pool that are ready.", p.Ready, pool)
+		to.gauge("pool_problems", "Problems of a worker pool that muster status reports.", p.Problems, pool)
+	}
 	return nil
 }
 

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package autoscaler
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/templates"
+)
+
+func (p Provider) template(_ context.Context, request message) (message, error) {
+	pool, err := p.pool(request.text(1))
+	if err != nil {
+		return nil, err
+	}
+	if pool.Capacity.CPU == 0 {
+		return nil, status.Errorf(codes.Unimplemented, "pool %s has no capacity in the inventory", pool.Name)
+	}
+	node, err := templateNode(p.Inventory, pool)
+	if err != nil {
+		return nil, fmt.Errorf("describe a member of pool %s: %w", pool.Name, err)
+	}
+	return message{}.with(2, node), nil
+}
+
+// templateNode returns the Node that a new member would have. The numbers of fields are those in k8s.io/api/core/v1/generated.proto.
+func templateNode(inv inventory.Inventory, pool inventory.Pool) (message, error) {
+	name := pool.Name + "-template"
+	labels := pool.Template.NodeLabels()
+	labels["kubernetes.io/hostname"] = name
+	labels["kubernetes.io/os"] = "linux"
+	labels["kubernetes.io/arch"] = pool.Arch
+	for runtime := range inv.Settings.SetupOf(pool.Template).Containerd.Runtimes {
+		labels[inventory.RuntimeLabel(runtime)] = "true"
+	}
+	metadata := texts(name)
+	for key, value := range labels {
+		metadata = metadata.with(11, texts(key, value))
+	}
+	var spec message
+	for _, t := range pool.Template.Taints {
+		spec = spec.with(5, texts(t.Key, t.Value, t.Effect))
+	}
+	capacity, allocatable, err := resources(inv, pool)
+	state := message{}.with(4, texts("Ready", "True"))
+	for key, whole := range capacity {
+		free := allocatable[key]
+		state = state.with(1, texts(key).with(2, texts(whole.String())))
+		state = state.with(2, texts(key).with(2, texts(free.String())))
+	}
+	return message{}.with(1, metadata).with(2, spec).with(3, state), err
+}
+
+type resourceList map[string]resource.Quantity
+
+// resources follows https://kubernetes.io/docs/tasks/administer-cluster/reserve-compute-resources/.
+func resources(inv inventory.Inventory, pool inventory.Pool) (capacity, allocatable resourceList, err error) {
+	memory := resource.MustParse(pool.Capacity.Memory) // the inventory has checked it
+	reserved := templates.ReservedOf(pool.Capacity.CPU, int(memory.Value()>>20))
+	kubelet := struct {
+		MaxPods                      int
+		KubeReserved, SystemReserved resourceList
+		EvictionHard                 map[string]string
+	}{
+		MaxPods:      cmp.Or(inv.Network.MaxPods(), 110),
+		KubeReserved: resourceList{"cpu": resource.MustParse(reserved.CPU()), "memory": resource.MustParse(reserved.Memory())},
+		EvictionHard: map[string]string{"memory.available": "100Mi", "nodefs.available": "10%"},
+	}
+	own, err := json.Marshal(inv.Settings.KubeletOf(pool.Template))
+	if err := cmp.Or(err, json.Unmarshal(own, &kubelet)); err != nil {
+		return nil, nil, err
+	}
+	capacity = resourceList{
+		"cpu":               resource.MustParse(strconv.Itoa(pool.Capacity.CPU)),
+		"memory":            memory,
+		"ephemeral-storage": resource.MustParse(pool.Capacity.Disk),
+		"pods":              resource.MustParse(strconv.Itoa(kubelet.MaxPods)),
+	}
+	signals := map[string]string{"memory": "memory.available", "ephemeral-storage": "nodefs.available"}
+	allocatable = resourceList{}
+	for name, whole := range capacity {
+		left := whole.DeepCopy()
+		kept, err := threshold(kubelet.EvictionHard[signals[name]], left)
+		if err != nil {
+			return nil, nil, err
+		}
+		left.Sub(kept)
+		left.Sub(kubelet.KubeReserved[name])
+		left.Sub(kubelet.SystemReserved[name])
+		allocatable[name] = left
+	}
+	return capacity, allocatable, nil
+}
+
+// threshold reads a threshold for evictions, which is a quantity or a percentage. The kubelet ignores 100%.
+func threshold(text string, of resource.Quantity) (resource.Quantity, error) {
+	if text == "" || text == "100%" {
+		return resource.Quantity{}, nil
+	}
+	number, relative := strings.CutSuffix(text, "%")
+	if !relative {
+		return resource.ParseQuantity(text)
+	}
+	percent, err := strconv.ParseFloat(number, 64)
+	return *resource.NewQuantity(int64(float64(of.Value())*percent/100), resource.BinarySI), err
+}

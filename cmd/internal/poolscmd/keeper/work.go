@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-project/muster/cmd/internal/poolscmd/driver"
+	"github.com/muster-project/muster/cmd/internal/poolscmd/installer"
+	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/pool"
+)
+
+// callsAtOnce limits the machines that one pass creates or deletes, so that a driver that hangs is reported after one timeout.
+const callsAtOnce = 16
+
+// each calls do for the members in parallel.
+func each(batch []pools.Member, do func(*pools.Member) error) installer.Failures {
+	errs := make([]error, len(batch))
+	var group errgroup.Group
+	group.SetLimit(pool.DefaultAtOnce)
+	for i := range batch {
+		group.Go(func() error {
+			errs[i] = do(&batch[i])
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in errs
+	failed := installer.Failures{}
+	for i, m := range batch {
+		failed[m.Name] = errs[i]
+	}
+	return failed
+}
+
+func succeeded(batch []pools.Member, failed installer.Failures) []pools.Member {
+	return slices.DeleteFunc(slices.Clone(batch), func(m pools.Member) bool { return failed[m.Name] != nil })
+}
+
+// create has the driver create the machines that it does not list.
+func (p *pass) create(ctx context.Context) error {
+	batch := p.due(pools.Creating, func(m pools.Member) bool { return !m.Borrowed() && !p.listed(m) })
+	batch = batch[:min(len(batch), callsAtOnce)]
+	failed := each(batch, func(m *pools.Member) error { return p.Driver.Create(ctx, m.Name) })
+	p.confirm(ctx, batch, failed, true)
+	return p.settle(ctx, batch, failed, func(_ *pools.Record, m *pools.Member) {
+		m.Enter(pools.Creating, p.clock()) // its time to boot begins now
+		p.advanced = true
+	})
+}
+
+// confirm adds a failure for each member of which a new list does not show what the driver has just reported.
+func (p *pass) confirm(ctx context.Context, batch []pools.Member, failed installer.Failures, exists bool) {
+	if batch = succeeded(batch, failed); len(batch) == 0 {
+		return
+	}
+	list, err := p.Driver.List(ctx)
+	for _, m := range batch {
+		switch listed := (view{list: list}).listed(m); {
+		case err != nil:
+			failed[m.Name] = err
+		case exists && !listed:
+			failed[m.Name] = errors.New("the driver has created the machine, and does not list it")
+		case !exists && listed:
+			failed[m.Name] = fmt.Errorf("%w for the driver to delete the machine", errWaiting)
+		}
+	}
+}
+
+// join installs and tests the machines that answer. A host key from a first contact is recorded before it is used.
+func (p *pass) join(ctx context.Context) error {
+	batch := p.due(pools.Joining, pools.Member.Wanted)
+	failed := each(batch, func(m *pools.Member) (err error) {
+		m.Machine.HostKey, err = p.Installer.HostKey(ctx, p.Pool, *m)
+		return err
+	})
+	keys := map[string]string{}
+	for _, m := range batch {
+		keys[m.Name] = m.Machine.HostKey
+	}
+	err := p.settle(ctx, batch, failed, func(_ *pools.Record, m *pools.Member) { m.Machine.HostKey = cmp.Or(m.Machine.HostKey, keys[m.Name]) })
+	if err != nil {
+		return err
+	}
+	batch = succeeded(batch, failed)
+	return p.settle(ctx, batch, p.Installer.Join(ctx, p.records, batch), func(r *pools.Record, m *pools.Member) {
+		m.Enter(pools.Ready, p.clock())
+		r.Failures = 0
+	})
+}
+
+// admit lets ready members take pods. Their phase is recorded before, so no machine with pods is deleted without a drain.
+// It reports whether a node has to be read again.
+func (p *pass) admit(ctx context.Context) (outdated bool) {
+	p.unadmitted = map[string]string{}
+	for _, m := range p.record().In(pools.Ready) {
+		node := p.nodes[m.Name]
+		if !node.Ready() {
+			continue
+		}
+		if err := p.Store.Admit(ctx, node, p.volumes[m.Name]); host.IsConflict(err) {
+			outdated = true
+		} else if err != nil {
+			p.unadmitted[m.Name] = brief("update its Node: " + err.Error())
+		}
+	}
+	return outdated
+}
+
+// drain removes members as `muster remove` does.
+func (p *pass) drain(ctx context.Context) error {
+	batch := p.due(pools.Leaving, pools.Member.Serves)
+	failed := installer.Failures{}
+	for _, m := range batch {
+		if volume := p.volumes[m.Name]; volume != "" {
+			failed[m.Name] = errors.New("it has the local volume " + volume)
+		}
+	}
+	maps.Copy(failed, p.Installer.Drain(ctx, p.records, succeeded(batch, failed)))
+	return p.settle(ctx, batch, failed, func(r *pools.Record, m *pools.Member) {
+		m.Enter(pools.Deleting, p.clock())
+		revoke(r, m)
+		if m.Borrowed() {
+			m.Phase = finished
+		}
+	})
+}
+
+// destroy deletes machines. Their nodes follow, so that no volume is detached from a machine that may still run.
+func (p *pass) destroy(ctx context.Context) error {
+	batch := p.due(pools.Deleting, func(m pools.Member) bool { return !m.Borrowed() && !p.mayAppear(m) })
+	batch = batch[:min(len(batch), callsAtOnce)]
+	failed := each(batch, func(m *pools.Member) error { return p.Driver.Delete(ctx, m.Name) })
+	p.confirm(ctx, batch, failed, false)
+	maps.Copy(failed, p.Installer.Revoke(ctx, p.records, withCertificates(succeeded(batch, failed))))
+	return p.settle(ctx, batch, failed, finish)
+}
+
+// mayAppear reports whether a canceled member may still get a machine, from a call of create that was interrupted.
+func (v view) mayAppear(m pools.Member) bool {
+	return m.Phase == pools.Deleting && len(m.Machine.Addresses) == 0 && !v.listed(m) && v.now.Sub(m.Since) < driver.ChangeTimeout
+}
+
+// giveBack resets borrowed machines. One that does not answer loses its node, and keeps its record, so that
+// no other member gets it before it is reset.
+func (p *pass) giveBack(ctx context.Context) error {
+	batch := p.due(pools.Deleting, pools.Member.Borrowed)
+	used := slices.DeleteFunc(slices.Clone(batch), func(m pools.Member) bool { return !p.listed(m) || !contacted(m) })
+	failed := p.Installer.Reset(ctx, p.records, used)
+	lost := slices.DeleteFunc(withCertificates(batch), func(m pools.Member) bool { return p.listed(m) && failed[m.Name] == nil })
+	unrevoked := p.Installer.Revoke(ctx, p.records, lost)
+	if err := p.settle(ctx, succeeded(lost, unrevoked), nil, revoke); err != nil {
+		return err
+	}
+	for name, err := range failed {
+		failed[name] = fmt.Errorf("its machine is not reset: %w", err)
+	}
+	maps.Copy(failed, unrevoked)
+	return p.settle(ctx, batch, failed, finish)
+}
+
+func revoke(r *pools.Record, m *pools.Member) {
+	if !m.Revoked {
+		r.Departures++
+	}
+	m.Revoked = true
+}
+
+func finish(r *pools.Record, m *pools.Member) {
+	revoke(r, m)
+	m.Phase = finished
+}
+
+// contacted reports whether anything may have been installed on a member's machine.
+func contacted(m pools.Member) bool { return m.Machine.HostKey != "" }
+
+// withCertificates returns the members that the API may still accept.
+func withCertificates(batch []pools.Member) []pools.Member {
+	return slices.DeleteFunc(slices.Clone(batch), func(m pools.Member) bool { return m.Revoked || !contacted(m) })
+}
+
+// clock returns the time for a record.
+func (k *Keeper) clock() time.Time { return k.Now().UTC().Truncate(time.Second) }

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Node has the fields of a Node that muster-pools reads. The types of k8s.io/api would add several MB to its memory.
+type Node struct {
+	Metadata struct {
+		Name, ResourceVersion string
+		Annotations           map[string]string
+	}
+	Spec struct {
+		Unschedulable bool
+		Taints        []Taint
+	}
+	Status struct {
+		Conditions      []Condition
+		VolumesAttached []struct{}
+	}
+}
+
+// Taint is one of a Node.
+type Taint struct {
+	step.Taint
+	TimeAdded string `json:"timeAdded,omitempty"`
+}
+
+// Condition is one of a Node.
+type Condition struct{ Type, Status string }
+
+// Ready reports whether the node exists and is Ready.
+func (n Node) Ready() bool { return slices.Contains(n.Status.Conditions, Condition{"Ready", "True"}) }
+
+// TakesPods reports whether the node is Ready, and has lost its startup taint.
+func (n Node) TakesPods() bool { return n.Ready() && !slices.ContainsFunc(n.Spec.Taints, isStartup) }
+
+func isStartup(t Taint) bool { return t.Key == pools.StartupTaint }
+
+// Nodes returns all nodes, by name.
+func (s Store) Nodes(ctx context.Context) (map[string]Node, error) {
+	all := map[string]Node{}
+	if err := kube.Each(s.get(ctx), kube.Nodes, func(n Node) { all[n.Metadata.Name] = n }); err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	return all, nil
+}
+
+type volume struct {
+	Metadata kube.Meta
+	Spec     struct {
+		NodeAffinity struct {
+			Required struct {
+				NodeSelectorTerms []struct{ MatchExpressions, MatchFields []struct{ Values []string } }
+			}
+		}
+	}
+	Status struct{ Phase string }
+}
+
+// LocalVolumes returns a PersistentVolume with data for each node that has one. It knows them by the node's name in
+// their affinity, whatever the label, because each provisioner has its own. The result may have other keys, too.
+func (s Store) LocalVolumes(ctx context.Context) (map[string]string, error) {
+	byNode := map[string]string{}
+	err := kube.Each(s.get(ctx), kube.Volumes, func(v volume) {
+		byNode[v.Metadata.Annotations[catalogue.VolumeNode]] = v.Metadata.Name
+		if v.Status.Phase == "Available" {
+			return
+		}
+		for _, term := range v.Spec.NodeAffinity.Required.NodeSelectorTerms {
+			for _, match := range slices.Concat(term.MatchExpressions, term.MatchFields) {
+				for _, value := range match.Values {
+					byNode[value] = v.Metadata.Name
+				}
+			}
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the volumes: %w", err)
+	}
+	return byNode, nil
+}
+
+// Revoked returns the names of the hosts that have left.
+func (s Store) Revoked(ctx context.Context) (map[string]bool, error) {
+	all, err := addons.ListRevocations("", s.get(ctx))
+	names := map[string]bool{}
+	for _, r := range all {
+		names[r.Node] = true
+	}
+	return names, err
+}
+
+const (
+	// noScaleDown keeps cluster-autoscaler from draining a node.
+	noScaleDown = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+	// volumeNote shows that muster has set noScaleDown, and for which volume.
+	volumeNote = "muster/local-volume"
+)
+
+// Admit removes the startup taint from the node of a ready member, and protects the node from cluster-autoscaler while it has
+// a local volume. It fails if the node has changed since it was read.
+func (s Store) Admit(ctx context.Context, n Node, volume string) error {
+	var patch struct {
+		Metadata struct {
+			ResourceVersion string             `json:"resourceVersion"`
+			Annotations     map[string]*string `json:"annotations,omitempty"`
+		} `json:"metadata"`
+		Spec struct {
+			Taints []Taint `json:"taints"`
+		} `json:"spec"`
+	}
+	patch.Metadata.ResourceVersion = n.Metadata.ResourceVersion
+	patch.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), isStartup)
+	switch has := n.Metadata.Annotations; {
+	case volume != "" && has[noScaleDown] == "":
+		patch.Metadata.Annotations = map[string]*string{noScaleDown: new("true"), volumeNote: &volume}
+	case volume == "" && has[volumeNote] != "":
+		patch.Metadata.Annotations = map[string]*string{noScaleDown: nil, volumeNote: nil}
+	case len(patch.Spec.Taints) == len(n.Spec.Taints):
+		return nil
+	}
+	text, err := json.Marshal(patch)
+	if err != nil {
+		return err
+	}
+	return s.send(ctx, http.MethodPatch, kube.Object(kube.Nodes, "", n.Metadata.Name), text)
+}
