@@ -143,7 +143,7 @@ func addOccasional(root *cobra.Command, title string, newGroup func() *cobra.Com
 
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Join, remove and reboot hosts; restore or reset the cluster", SuggestFor: []string{"host", "hosts", "node", "nodes"}}
-	console.AddGroup(cmd, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewAdoptCommand(), clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(), clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(),
+	console.AddGroup(cmd, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewAdoptCommand(), clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(), statuscmd.NewScaleCommand(), clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(),
 		clustercmd.NewUndoCommand(), backupcmd.NewRestoreCommand(), clustercmd.NewResetCommand(), clustercmd.NewPhaseCommand(), clustercmd.NewSampleCommand(), inventorycmd.NewSSHSetupCommand())
 	console.AddGroup(cmd, console.Reading, statuscmd.NewPortsCommand(), statuscmd.NewVulnerabilitiesCommand())
 	console.AddGroup(cmd, console.Managing, accesscmd.NewSecretsCommand(), addonscmd.NewImagesCommand(), backupcmd.NewStandbyCommand())

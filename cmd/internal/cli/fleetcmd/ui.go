@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/ui"
 )
 
@@ -54,13 +57,44 @@ func (o *uiOptions) run(ctx context.Context, s console.Streams, paths []string) 
 		options.SSH.Ask = func(_ context.Context, question string) ([]byte, error) { return ask(ctx, question) }
 	}
 	options.Events = progress.NewReporter(ctx, s, "").Event
+	members := lastMembers{byFile: map[string][]inventory.Host{}}
 	return ui.Serve(ctx, ui.Options{
 		Port: o.port, AtOnce: o.parallel, Logf: options.SSH.Logf,
-		Clusters: func() ([]fleet.Cluster, error) { return o.clusters(paths) },
+		Clusters: func() ([]fleet.Cluster, error) {
+			all, err := o.clusters(paths)
+			members.addTo(all)
+			return all, err
+		},
 		Open: func(c fleet.Cluster) (ui.Cluster, func(), error) {
 			opened, err := cluster.New(c.File, c.Inventory, c.Source, options)
+			if err == nil {
+				members.load(ctx, opened)
+			}
 			return opened, func() { opened.Close() }, err
 		},
 		Link: func(url string) { fmt.Fprintln(s.Out, url) },
 	})
+}
+
+// lastMembers has the members of each cluster's pools from its last reading, so that a page lists them without a connection.
+type lastMembers struct {
+	mu     sync.Mutex
+	byFile map[string][]inventory.Host
+}
+
+func (l *lastMembers) load(ctx context.Context, c *cluster.Cluster) {
+	c.LoadMembers(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.byFile[c.File] = slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return h.Pool == "" })
+}
+
+func (l *lastMembers) addTo(all []fleet.Cluster) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, c := range all {
+		if len(c.Inventory.Pools) > 0 {
+			all[i].Inventory.Hosts = slices.Concat(c.Inventory.Hosts, l.byFile[c.File])
+		}
+	}
 }

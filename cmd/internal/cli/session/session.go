@@ -99,6 +99,7 @@ func (f *Flags) With(ctx context.Context, s console.Streams, a Access, run func(
 	if o.SSH.Debug != nil && c.Pool.Bundle != nil {
 		o.SSH.Debug("inventory " + c.File + ", bundle " + c.Pool.Bundle.Dir())
 	}
+	c.LoadMembers(ctx)
 	handOver, err := useCallersKubeconfig(c.Inventory)
 	if err != nil {
 		return err

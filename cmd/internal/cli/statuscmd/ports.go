@@ -90,6 +90,9 @@ func printPorts(out io.Writer, p cluster.Ports) error {
 		for _, a := range g.Addresses {
 			addresses = append(addresses, a.String())
 		}
+		for _, subnet := range g.Subnets {
+			addresses = append(addresses, subnet.String())
+		}
 		groups.WriteString(prose.Wrap("", g.Name+": "+strings.Join(addresses, ", ")))
 	}
 	if p.Missing != "" {

@@ -4,6 +4,7 @@
 package statuscmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/prose"
 )
 
@@ -59,7 +61,7 @@ func (o *statusOptions) run(ctx context.Context, c *session.Session, args []stri
 	}
 	st = st.Only(hosts)
 	for _, name := range st.Unlisted {
-		c.Warn(cluster.UnlistedWarning(name))
+		c.Warn(cmp.Or(pools.LeftOutWarning(c.Inventory, name), cluster.UnlistedWarning(name)))
 	}
 	err = console.PrintAs(c.Out, o.Output, st, printStatus)
 	c.Warn(st.Backup.KeyWarning(keys))
@@ -93,6 +95,10 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		t.AppendRow(append(append(table.Row{h.Name, h.Node, h.Version}, podCells(h.Pod)...), services))
 	}
 	t.Render()
+	if len(st.Pools) > 0 {
+		fmt.Fprintln(out)
+		printSizes(out, st.Pools)
+	}
 	_, err := io.WriteString(out, render.Issues(st.Issues()))
 	return err
 }
