@@ -95,7 +95,7 @@ func (s State) removed(former, present inventory.Inventory) []string {
 	all := slices.DeleteFunc(provided(former), func(one string) bool { return slices.Contains(kept, one) })
 	for _, had := range former.Pools {
 		if has, _ := present.Pool(had.Name); has.Max < had.Max {
-			all = append(all, fmt.Sprintf("the members of pool %s beyond %d", had.Name, has.Max))
+			all = append(all, fmt.Sprintf("room in pool %s, whose max falls from %d to %d", had.Name, had.Max, has.Max))
 		}
 	}
 	former = former.Indexed()

@@ -64,6 +64,14 @@ var ErrYielded = errors.New("an operator is changing the cluster")
 // LoginError is the error of a member whose machine cannot be reached.
 type LoginError struct{ error }
 
+// loginError replaces the advice about a rejected key, which is meant for an operator's own key.
+func loginError(err error) LoginError {
+	if rejected, ok := errors.AsType[*ssh.AuthError](err); ok {
+		err = fmt.Errorf("%s rejects the pool's key for user %s: add the public key to that user's authorized_keys, or set ssh.user in the pool", rejected.Address, rejected.User)
+	}
+	return LoginError{err}
+}
+
 // Held reports whether an operator holds the lock of this host, waits for it, or has just replaced the revision.
 func (in *Installer) Held() bool {
 	if in.wanted() || in.Outdated() {
@@ -191,7 +199,7 @@ func (in *Installer) HostKey(ctx context.Context, p inventory.Pool, m pools.Memb
 		_, key, _ := strings.Cut(strings.TrimSpace(unknown.Line), " ")
 		return key, nil
 	}
-	return "", LoginError{err}
+	return "", loginError(err)
 }
 
 // plan returns the tasks for a goal that are on this host or on the members. The other hosts count as not

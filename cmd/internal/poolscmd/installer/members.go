@@ -70,7 +70,7 @@ func (s *session) observe(ctx context.Context) (err error) {
 		f := s.state.Facts[name]
 		switch marked := preflight.HostName(f.Mark); {
 		case cluster.Unreachable(s.state.LeftOut[name]):
-			s.fail(name, LoginError{s.state.LeftOut[name]})
+			s.fail(name, loginError(s.state.LeftOut[name]))
 		case s.state.LeftOut[name] != nil:
 			s.fail(name, s.state.LeftOut[name])
 		case f.Cluster != "" && (f.Cluster != s.Inventory.Cluster || marked != name):

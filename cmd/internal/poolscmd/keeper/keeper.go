@@ -206,7 +206,8 @@ func (p *pass) settle(ctx context.Context, batch []pools.Member, failed installe
 	})
 }
 
-// expected reports whether an error is what a machine returns while it starts or ends.
+// expected reports whether an error is what a machine returns while it starts or ends. Spare machines are already running.
 func (p *pass) expected(m pools.Member, err error) bool {
-	return (errors.Is(err, errWaiting) || m.Phase == pools.Joining && errtree.Has[installer.LoginError](err)) && p.now.Sub(m.Since) < pools.BootTime
+	boots := m.Phase == pools.Joining && p.Pool.Driver.Path != "" && errtree.Has[installer.LoginError](err)
+	return (boots || errors.Is(err, errWaiting)) && p.now.Sub(m.Since) < pools.BootTime
 }

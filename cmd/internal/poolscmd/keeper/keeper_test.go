@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/sshkey"
 	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases"
 )
@@ -219,6 +221,17 @@ func TestDeadSpareIsResetBeforeItsNextUse(t *testing.T) {
 			t.Errorf("%s is not reset", m.Name)
 		}
 	}
+}
+
+func TestSpareThatRejectsTheKeyIsReportedAtOnce(t *testing.T) {
+	w := newWorld(t, 1, 1, "max: 1, machines: [{address: 198.18.0.3}]")
+	other := filepath.Join(t.TempDir(), "key")
+	_, err := sshkey.Create(other, "unknown to the machine")
+	must(t, err)
+	w.shape.More = strings.Replace(w.shape.More, "pool-key", other, 1)
+	w.apply()
+	w.scale(1)
+	w.wantFinding("198.18.0.3:22 rejects the pool's key for user")
 }
 
 func TestExternalMachinesAllJoin(t *testing.T) {
