@@ -1,6 +1,15 @@
 # Writes an inventory for machines that OpenTofu has created, and runs muster
 # whenever it changes. It needs no provider. Before you destroy a machine, take it
 # out of the cluster with `muster remove`.
+#
+# If sudo needs a password, export MUSTER_SUDO_PASSWORD. A terraform.tfvars:
+#
+#   cluster  = "demo"
+#   settings = { ssh = { user = "ops" } }
+#   hosts = [
+#     { name = "cp-1", address = "10.0.0.11", roles = ["control-plane", "etcd"] },
+#     { name = "w-1", address = "10.0.0.21", roles = ["worker"] },
+#   ]
 
 variable "cluster" {
   type = string
@@ -19,14 +28,14 @@ variable "settings" {
 
 locals {
   file = abspath("${path.root}/${var.cluster}.yaml")
+  ssh  = merge({ firstContact = "accept-new" }, try(var.settings.ssh, {}))
   inventory = yamlencode(merge({
     apiVersion = "muster/v1"
     cluster    = var.cluster
     kubernetes = "1.37.3"
     prepare    = true
-    ssh        = { firstContact = "accept-new" }
     hosts      = var.hosts
-  }, var.settings))
+  }, var.settings, { ssh = local.ssh }))
 }
 
 resource "terraform_data" "cluster" {
