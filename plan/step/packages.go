@@ -88,7 +88,7 @@ func (p Packages) DoReporting(ctx context.Context, h *host.Host, report func(str
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s cannot install %s: %w; give the host a repository with these packages, or install them by hand", p.Manager, strings.Join(missing, ", "), err)
+		return fmt.Errorf("%s cannot install %s: %w; check the names, and that the host has a repository with these packages", p.Manager, strings.Join(missing, ", "), err)
 	}
 	earlier, err := readIfExists(h, PackagesPath)
 	if err != nil {

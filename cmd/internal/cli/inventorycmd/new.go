@@ -35,9 +35,10 @@ func newInventoryNewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new [USER@]HOST[:PORT]...",
 		Short: "Create a commented inventory file for your machines",
-		Long: "Inspect the machines over SSH, and write an inventory file for them. With three or more machines, the first three become control planes.\n\n" +
+		Long: "Inspect the machines over SSH, and write an inventory file for them. With three or more machines, the first three become control planes; you can change the roles in the file.\n\n" +
 			"As with `muster ssh-setup`, you confirm unknown host keys, and muster installs your SSH key on " +
-			"machines that accept only a password. Nothing else is changed on the machines.",
+			"machines that accept only a password. Nothing else is changed on the machines. " +
+			"Without a terminal, the host keys must already be in ~/.ssh/known_hosts.",
 		Example: "muster inventory new root@10.0.0.11 root@10.0.0.12 root@10.0.0.13",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    console.RunE(o.run),
