@@ -69,7 +69,7 @@ func (p place) build(ctx context.Context) error {
 	for _, b := range builds {
 		cmd := exec.CommandContext(ctx, "go", b[1:]...)
 		cmd.Dir = b[0]
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-trimpath -buildvcs=false")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace -buildvcs=false")
 		if _, err := program.Output(cmd); err != nil {
 			return err
 		}
