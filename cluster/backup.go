@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/errtree"
@@ -94,6 +95,10 @@ func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
 
 // createBackup starts the same unit as the timer, so that two do not run side by side.
 func createBackup(ctx context.Context, r Runner, host string) (Backup, error) {
+	// A run that has already begun may lack the last writes, and fails if a restore has replaced its keys. Starting it waits for its end.
+	if state, _ := r.Run(ctx, host, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) == "activating" {
+		_, _ = r.Run(ctx, host, "systemctl", "start", templates.BackupService)
+	}
 	before, err := query.Snapshots(ctx, r, host)
 	if err != nil {
 		return Backup{}, err

@@ -104,11 +104,6 @@ func (c *Cluster) LastBackup(ctx context.Context, s State) (b Backup, created bo
 		if s.isLeftOut(name) {
 			continue
 		}
-		// One that is being created may lack the last writes: it has to end first. The exit code
-		// is that of a unit that is not active.
-		if state, _ := c.Pool.Run(ctx, name, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) == "activating" {
-			_, _ = createBackup(ctx, c.Pool, name)
-		}
 		made, err := createBackup(ctx, c.Pool, name)
 		if made.Restorable { // a copy elsewhere may have failed, which does not matter here
 			return made, true, nil

@@ -116,7 +116,7 @@ func copyAll(files []backup.Source, dir string) error {
 		}
 		// systemd has bound the file when the service started. A later attempt would store former keys with newer data.
 		if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 && !isInventory(files[i].Name) {
-			return backoff.Permanent(fmt.Errorf("%s was replaced during this run: `muster backup create` starts another one", files[i].Name))
+			return backoff.Permanent(fmt.Errorf("the backup was discarded, because %s changed while it ran: run `muster backup create`", files[i].Name))
 		}
 		data, err := os.ReadFile(files[i].Path)
 		if err != nil {

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+)
+
+// busyBackups is a control plane whose backup has already begun, and will fail. The next one succeeds.
+type busyBackups struct{ ended int }
+
+func (b *busyBackups) Run(_ context.Context, _ string, argv ...string) ([]byte, error) {
+	switch argv[1] {
+	case "is-active":
+		return []byte("activating\n"), nil
+	case "start":
+		b.ended++
+		return nil, nil
+	}
+	result := []string{`"problem": ""`, `"problem": "its keys were replaced"`, `"backup": {"restorable": true}`}[b.ended]
+	return fmt.Appendf(nil, `{"lastRun": {"time": "2027-01-01T00:00:0%dZ", %s}}`, b.ended, result), nil
+}
+
+func TestNewBackupFollowsOneThatHasBegun(t *testing.T) {
+	if made, err := createBackup(t.Context(), &busyBackups{}, "cp-1"); err != nil || !made.Restorable {
+		t.Errorf("got %+v, %v", made, err)
+	}
+}
