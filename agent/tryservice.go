@@ -33,7 +33,7 @@ func (a *Agent) tryService(ctx context.Context, aims *service.Aims) (service.See
 	seen.NoPod = report.Finding
 	if p != nil {
 		if err := p.Close(ctx); err != nil {
-			seen.NoPod = diagnose.Start(fmt.Sprintf("the network of the pod that was tried is not taken back: %v", err))
+			seen.NoPod = diagnose.Start(fmt.Sprintf("the test pod or its Service was not deleted: %v", err))
 		}
 	}
 	return seen, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/inventory"
 )
@@ -81,6 +82,10 @@ func TestControlPlane(t *testing.T) {
 			spoil: func(p *planes) { p.dead = everywhere("192.0.2.3") },
 			host:  "cp-3", fault: "api-checks", health: "survives the loss of one control plane",
 		},
+		"a worker is cut off from all": {
+			spoil: func(p *planes) { p.dead = map[string][]string{"w-1": {"192.0.2.1", "192.0.2.2", "192.0.2.3"}} },
+			host:  "w-1", fault: "api-isolated", health: "survives the loss of one control plane",
+		},
 		"a worker is cut off from one": {
 			spoil: func(p *planes) { p.dead = map[string][]string{"w-1": {"192.0.2.2"}} },
 			host:  "w-1", fault: "api-cut-off", health: "survives the loss of one control plane",
@@ -106,7 +111,8 @@ func TestControlPlane(t *testing.T) {
 				t.Errorf("got %q, want %q", st.Survival, c.health)
 			}
 			for _, h := range st.Hosts {
-				if (h.Name == c.host) != (len(h.Findings) == 1 && h.Findings[0].Fault == c.fault) || len(h.Findings) > 1 {
+				causes := slices.DeleteFunc(h.Findings, func(f diagnose.Finding) bool { return f.CausedBy != nil && f.Fault == "api-cut-off" })
+				if (h.Name == c.host) != (len(causes) == 1 && causes[0].Fault == c.fault) || len(causes) > 1 {
 					t.Errorf("%s: %+v", h.Name, h.Findings)
 				}
 			}

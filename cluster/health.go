@@ -65,6 +65,9 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	from := sources(c.Inventory, hosts)
 	from.Differences = c.differences
 	from.Objects = c.objects
+	from.Early = func(host string, f diagnose.Finding) {
+		c.emit(EventProgress, "found so far: "+host+": "+f.Says)
+	}
 	return health.Look(ctx, c.Inventory, hosts, from)
 }
 

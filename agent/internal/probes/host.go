@@ -43,7 +43,7 @@ func disks(h *host.Host, present []services.Service) *diagnose.Finding {
 			return f
 		}
 		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree || stat.Files > 0 && stat.Ffree == 0 {
-			return diagnose.About(dir, "disk-full", "the file system of "+dir+" is full")
+			return diagnose.About(dir, "disk-full", "the file system that holds "+dir+" is full")
 		}
 	}
 	return nil

@@ -86,6 +86,12 @@ func (l *look) explainAPIServers() {
 			}
 		}
 	}
+	for i, report := range l.balancers {
+		h := &l.status.Hosts[i]
+		if h.has("api-cut-off") && !slices.ContainsFunc(report, func(s balancer.ServerStatus) bool { return s.State != balancer.Dead }) {
+			h.found(diagnose.About("", "api-isolated", "this host cannot connect to any API server, although other hosts can"))
+		}
+	}
 }
 
 func reasonAfter(reason string) string {

@@ -138,6 +138,18 @@ func LostQuorum(members []etcd.Member, known map[string]facts.Facts) (survivor s
 	return survivor, f
 }
 
+// addLostData reports that no member of etcd has data. The backup shows that there were some, unlike in an interrupted install.
+func (l *look) addLostData() {
+	members := l.cluster.WithRole(inventory.Etcd)
+	mayHaveData := func(h inventory.Host) bool {
+		f, known := l.facts[h.Name]
+		return !known || f.Database
+	}
+	if l.noAPI != nil && l.status.Backup != nil && !slices.ContainsFunc(members, mayHaveData) {
+		l.host(members[0].Name).found(diagnose.About("", "data-lost", "no etcd member has any data"))
+	}
+}
+
 // addUnlisted reports nodes that are not ready and have no row, on a control plane.
 func (l *look) addUnlisted() {
 	for _, name := range l.status.Unlisted {

@@ -34,8 +34,8 @@ var (
 	// order has causes before their symptoms, and among causes the remedy that loses least first. At "" are all
 	// other faults, in the order of their table.
 	order = slices.Concat(
-		[]string{"quorum-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "port-blocked", "disk-read-only", "disk-full"},
-		suspects, []string{"unit-down", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
+		[]string{"quorum-lost", "data-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "port-blocked", "disk-read-only", "disk-full"},
+		[]string{"api-isolated"}, suspects, []string{"unit-down", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
 	)
 )
 

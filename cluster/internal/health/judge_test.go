@@ -3,13 +3,16 @@
 package health
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/inventory"
 )
 
 func TestCausesAndSymptoms(t *testing.T) {
@@ -31,6 +34,8 @@ func TestCausesAndSymptoms(t *testing.T) {
 		{"backups are apart", "cp-1 backup-fails, cp-1 pod-sandbox", false, "error cp-1 backup-fails 0, error cp-1 pod-sandbox 0"},
 		{"undo before apply", "cp-1 drift, cp-1 last-run, cp-1 unit-down kube-apiserver.service, w-1 pod-api", true, "error cp-1 last-run 2, warning cp-1 drift 0"},
 		{"no API", "cp-1 service-fails kube-apiserver.service, w-1 service-fails muster-balancer.service", true, "error cp-1 service-fails 1"},
+		{"a firewall explains the balancer", "w-1 service-fails muster-balancer.service, w-1 kubelet-silent, w-1 api-cut-off, w-1 api-isolated", false, "error w-1 api-isolated 3"},
+		{"an empty etcd", "cp-1 unit-down etcd.service, cp-1 data-lost, w-1 pod-api", true, "error cp-1 data-lost 2"},
 		{"lost disks", "w-1 not-installed, cp-1 api-checks, cp-1 quorum-lost", true, "error cp-1 quorum-lost 2"},
 	} {
 		st := Status{Hosts: []Host{{Name: "cp-1", Roles: []string{"control-plane"}}, {Name: "w-1"}, {Name: "w-2"}}}
@@ -47,6 +52,41 @@ func TestCausesAndSymptoms(t *testing.T) {
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestLostData(t *testing.T) {
+	roles := []inventory.Role{inventory.ControlPlane, inventory.Etcd}
+	inv := inventory.Inventory{Hosts: []inventory.Host{{Name: "a", Roles: roles}, {Name: "b", Roles: roles}}}
+	for name, c := range map[string]struct {
+		known  map[string]facts.Facts
+		backup *query.Backup
+		want   bool
+	}{
+		"all are empty":          {map[string]facts.Facts{"a": {}, "b": {}}, &query.Backup{}, true},
+		"one has data":           {map[string]facts.Facts{"a": {}, "b": {Database: true}}, &query.Backup{}, false},
+		"one does not answer":    {map[string]facts.Facts{"a": {}}, &query.Backup{}, false},
+		"an interrupted install": {map[string]facts.Facts{"a": {}, "b": {}}, nil, false},
+	} {
+		l := newLook(inv, nil)
+		l.facts, l.status.Backup, l.noAPI = c.known, c.backup, errors.New("no answer")
+		l.addLostData()
+		if got := l.host("a").has("data-lost"); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestEarlyReportNamesTheCause(t *testing.T) {
+	l := newLook(inventory.Inventory{Hosts: []inventory.Host{{Name: "a"}, {Name: "b"}}}, nil)
+	var got []string
+	l.sources.Early = func(host string, f diagnose.Finding) { got = append(got, host, f.Fault) }
+	l.reportEarly()
+	l.examined[0].Probes["kubelet.service"] = diagnose.About("", "service-fails", "a symptom")
+	l.examined[1].Probes["disks"] = diagnose.About("", "disk-full", "its cause")
+	l.reportEarly()
+	if strings.Join(got, " ") != "b disk-full" {
+		t.Errorf("got %q", got)
 	}
 }
 

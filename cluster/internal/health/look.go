@@ -41,6 +41,9 @@ type Sources struct {
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
 	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
 	Objects func(map[string]facts.Facts) []string
+	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests can
+	// then take minutes, because they wait for timeouts. It may be nil.
+	Early func(host string, f diagnose.Finding)
 }
 
 const (
@@ -98,6 +101,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 		return Status{}, err
 	}
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
+	l.reportEarly()
 	l.controlPlane(ctx)
 	// Not before the API has answered: on a small machine the start of a pod delays that.
 	kubelets := l.runningKubelets()
@@ -123,6 +127,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.explain(ctx, aims)
 	l.explainVersions()
 	l.addLostQuorum(l.factsOfAll())
+	l.addLostData()
 	l.addUnlisted()
 	l.addClosedWorkers()
 	l.addPools(ctx)

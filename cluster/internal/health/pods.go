@@ -23,7 +23,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 		return
 	}
 	if err != nil {
-		pod.Finding = diagnose.Start(fmt.Sprintf("no pod could be tried: %v", err))
+		pod.Finding = diagnose.Start(fmt.Sprintf("the test pod could not be started: %v", err))
 	}
 	st.found(pod.Finding)
 	st.found(pod.Stray)
@@ -70,6 +70,6 @@ func (l *look) end(ctx context.Context, st *Host) {
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	if err := l.hosts.EndPod(ctx, st.Name); err != nil {
-		st.found(diagnose.Start(fmt.Sprintf("the network of the pod that was tried is not taken back: %v", err)))
+		st.found(diagnose.Start(fmt.Sprintf("the test pod or its Service was not deleted: %v", err)))
 	}
 }

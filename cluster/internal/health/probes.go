@@ -171,6 +171,18 @@ func (l *look) addProbes() {
 	}
 }
 
+func (l *look) reportEarly() {
+	var first placed
+	for i, e := range l.examined {
+		if found := Errors(e.Probes); len(found) > 0 && (first.Finding == nil || Compare(found[0], first.Finding) < 0) {
+			first = placed{found[0], &l.status.Hosts[i]}
+		}
+	}
+	if first.Finding != nil && l.sources.Early != nil {
+		l.sources.Early(first.host.Name, *first.Finding)
+	}
+}
+
 // Aims returns what every pod should reach besides other pods.
 func Aims(c phases.Cluster) (diagnose.Aims, error) {
 	aims := diagnose.Aims{CA: phases.PKI("ca.crt"), Name: "kubernetes.default.svc." + c.Network.Domain + "."}

@@ -48,7 +48,7 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 	var noService error
 	if l.writer != "" {
 		all.Go(func() { noService = l.createService(ctx, &aims) })
-		if work && l.runsAnywhere(templates.ControllerManagerService) && l.runsAnywhere(templates.SchedulerService) {
+		if work && l.runsAnywhere(inventory.ControlPlane, templates.ControllerManagerService) && l.runsAnywhere(inventory.ControlPlane, templates.SchedulerService) {
 			all.Go(func() { ofCluster = l.work(ctx) })
 		}
 	}
@@ -61,7 +61,7 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 	if noService != nil {
 		l.record(writer, probeService, diagnose.NotCreated("Service", noService))
 	}
-	if ofCluster[ProbeWork] != nil || !l.runsAnywhere(templates.ControllerManagerService) { // the Service may get no endpoints
+	if ofCluster[ProbeWork] != nil || !l.runsAnywhere(inventory.ControlPlane, templates.ControllerManagerService) { // the Service may get no endpoints
 		aims.NewName = ""
 	}
 	aims.FromHost = l.cluster.Network.CNI != inventory.CustomCNI
@@ -70,9 +70,10 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 }
 
 // chooseWriter takes a control plane whose API server answers, and prefers one that is being tested. With an alarm etcd refuses all writes.
+// Without etcd, an API server still answers some reads from its cache.
 func (l *look) chooseWriter() {
 	alarmed := l.status.Etcd != nil && slices.ContainsFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return len(m.Alarms) > 0 })
-	if l.noAPI != nil || alarmed || l.writer != "" {
+	if l.noAPI != nil || alarmed || l.writer != "" || !l.runsAnywhere(inventory.Etcd, templates.EtcdService) {
 		return
 	}
 	for i, h := range l.status.Hosts {
@@ -87,10 +88,10 @@ func (l *look) chooseWriter() {
 	}
 }
 
-// runsAnywhere reports whether a service may work on at least one control plane.
-func (l *look) runsAnywhere(unit string) bool {
+// runsAnywhere reports whether a service may work on at least one host with a role.
+func (l *look) runsAnywhere(role inventory.Role, unit string) bool {
 	for i, h := range l.cluster.Hosts {
-		if h.Has(inventory.ControlPlane) && l.examined[i].Probes[unit] == nil {
+		if h.Has(role) && l.examined[i].Probes[unit] == nil {
 			return true
 		}
 	}
@@ -203,6 +204,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 			return diagnose.Pod{Finding: f}, nil
 		}
 	}
+	unlimited := ctx
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	hosts, ok := l.hosts.(examiner)
@@ -227,6 +229,8 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	if pod.Finding != nil && pod.Finding.Fault == "pods-untested" {
 		reason := strings.TrimPrefix(pod.Finding.Says, "no pod was tried: ")
 		l.record(i, ProbeAdmission, diagnose.About("", "kubelet-untested", "no regular test pod can be used here: "+reason))
+		ctx, cancel := context.WithTimeout(unlimited, query.PodTimeout) // an API server that hangs has used up the first one
+		defer cancel()
 		return l.hosts.StartPod(ctx, st.Name, "")
 	}
 	if l.cluster.Network.CNI == inventory.CustomCNI {

@@ -7,8 +7,8 @@ import "slices"
 // runbooks has the faults that each page of the manual is for.
 var runbooks = map[string][]string{
 	"`muster help emergencies kubectl`":      {"api-checks", "api-none-ready", "api-socket"},
-	"`muster help emergencies quorum`":       {"quorum-lost", "quorum-down", "etcd-member"},
-	"`muster help emergencies notready`":     {"host-unreachable", "kubelet-silent", "node-absent"},
+	"`muster help emergencies quorum`":       {"quorum-lost", "quorum-down", "data-lost", "etcd-member"},
+	"`muster help emergencies notready`":     {"host-unreachable", "api-isolated", "kubelet-silent", "node-absent"},
 	"`muster help emergencies disk`":         {"disk-full", "etcd-full"},
 	"`muster help emergencies certificates`": {"api-tls", "renewal", "certificates-end"},
 	"`muster help emergencies upgrade`":      {"version-skew", "other-version"},
