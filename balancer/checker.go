@@ -211,7 +211,7 @@ func (c *checker) judge(err error) (State, string) {
 	case errors.As(err, &errno):
 		return Dead, errno.Error()
 	case errors.As(err, &connect) && connect.Op == "dial" && connect.Timeout():
-		return Dead, "its machine does not answer"
+		return Dead, "the connection times out"
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded):
 		if c.ended.Load() {
 			return Starting, notYet

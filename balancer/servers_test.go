@@ -212,7 +212,7 @@ func TestConnectionsOutliveThePort(t *testing.T) {
 			t.Errorf("%q have connections", got)
 		}
 		time.Sleep(drainTime)
-		c.observe["a"](Dead, "its machine does not answer")
+		c.observe["a"](Dead, "the connection times out")
 		if got := c.connected(); got != "b" {
 			t.Errorf("%q have connections after %s", got, drainTime)
 		}

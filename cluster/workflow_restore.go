@@ -107,13 +107,13 @@ func (c *Cluster) applyRestored(ctx context.Context, ignore []string) (Result, e
 // restoreQuestion says what is lost.
 func restoreQuestion(m backup.Manifest, s State) string {
 	made := m.Created
-	question := fmt.Sprintf("This ends cluster %s as it is now, and begins it again with its state of %s, %s ago. What was written since then is lost.",
+	question := fmt.Sprintf("This restores cluster %s to its state of %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.Ago(time.Since(made)))
 	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
 		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the former state, and control planes are left out.", strings.Join(away, ", "))
 	}
 	if s.NoRevocations != nil {
-		question += " Machines that left the cluster after the backup get their access back: `muster remove --dead` ends it again."
+		question += " Hosts that were removed after the backup regain their access: run `muster remove --dead HOST` for each."
 	}
 	return question
 }

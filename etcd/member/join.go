@@ -42,8 +42,8 @@ func (r runner) begin(ctx context.Context) (beginning, error) {
 		}
 	}
 	if len(initial.Cluster) == 1 {
-		return beginning{}, fmt.Errorf("%s is empty, and there is no other member to join: restore a backup, "+
-			"or begin with an empty database by initialState: %s", r.c.DataDir, etcd.New)
+		return beginning{}, fmt.Errorf("%s is empty, and there is no other member to join: restore a backup "+
+			"(initialState: %s would start a cluster without any objects)", r.c.DataDir, etcd.New)
 	}
 	return r.join(ctx)
 }

@@ -195,7 +195,7 @@ func download(ctx context.Context, c *session.Session, b cluster.Backup, dir str
 	} else {
 		c.Warn(cmp.Or(b.KeyWarning(keys), "the backup cannot be restored from here: "+saved.Untested))
 	}
-	return c.Resultf("%s: `muster restore %s` makes a cluster of it", saved.Path, cmdline.Quote(saved.Path))
+	return c.Resultf("saved %s; `muster restore %s` restores it", saved.Path, cmdline.Quote(saved.Path))
 }
 
 // requireKeys is session.ReadKeys for a command that needs one.

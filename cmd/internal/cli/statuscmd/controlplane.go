@@ -34,7 +34,9 @@ func verdict(st cluster.Status) string {
 		return text + " It " + st.Survival.String() + "."
 	case ill > 0 && bare:
 		return text
-	case st.Survival == nil && ill == 0:
+	case ill > 0:
+		return text + " No etcd member answers."
+	case st.Survival == nil:
 		text = fmt.Sprintf("cluster %s is healthy.", st.Cluster)
 	case st.Survival != nil && (st.Survival.Survives || st.Survival.ControlPlanes == 1):
 		return fmt.Sprintf("cluster %s is healthy and %s.", st.Cluster, st.Survival)

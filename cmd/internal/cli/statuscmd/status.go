@@ -35,6 +35,8 @@ func NewStatusCommand() *cobra.Command {
 		Long: "Show the health of the cluster, etcd, the API servers and the hosts, and whether the cluster would survive the loss of a control plane now.\n\n" +
 			"muster probes each service, and tests a controller and the scheduler. On each node it starts a test pod through the API and " +
 			"reads the pod's log. The pod connects to pods on other nodes, the API, DNS and a new Service.\n\n" +
+			"In the table of hosts, PODS shows whether the test pod started. PEERS counts the other nodes whose pods it reached, " +
+			"and API and DNS show whether it reached those. SERVICES refers to the host's systemd units.\n\n" +
 			"Each root cause is printed once, with its symptoms below it. The exit code is 0 if everything is " +
 			"healthy, and 1 otherwise. `muster help troubleshooting` explains the findings.",
 		SuggestFor: []string{"get", "health"},
