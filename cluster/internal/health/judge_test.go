@@ -90,6 +90,21 @@ func TestEarlyReportNamesTheCause(t *testing.T) {
 	}
 }
 
+func TestNoWritesThatWouldHang(t *testing.T) {
+	roles := []inventory.Role{inventory.ControlPlane, inventory.Etcd}
+	inv := inventory.Inventory{Hosts: []inventory.Host{{Name: "a", Roles: roles}, {Name: "b", Roles: roles}}}
+	full := diagnose.Probes{"disks": diagnose.About("", "disk-full", "")}
+	noEtcd := diagnose.Probes{"etcd.service": diagnose.About("", "unit-down", "")}
+	for want, probes := range map[string][2]diagnose.Probes{"a": {noEtcd, nil}, "b": {full, nil}, "": {noEtcd, noEtcd}} {
+		l := newLook(inv, nil)
+		l.servers = map[string]query.APIVersion{"a": {}, "b": {}}
+		l.examined[0].Probes, l.examined[1].Probes = probes[0], probes[1]
+		if l.chooseWriter(); l.writer != want {
+			t.Errorf("got %q, want %q", l.writer, want)
+		}
+	}
+}
+
 func TestLostQuorum(t *testing.T) {
 	members := []etcd.Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}
 	data := facts.Facts{Database: true}

@@ -5,6 +5,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -70,14 +71,15 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 }
 
 // chooseWriter takes a control plane whose API server answers, and prefers one that is being tested. With an alarm etcd refuses all writes.
-// Without etcd, an API server still answers some reads from its cache.
+// Without etcd, or with a full disk, an API server may still answer reads while each write runs into a timeout.
 func (l *look) chooseWriter() {
 	alarmed := l.status.Etcd != nil && slices.ContainsFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return len(m.Alarms) > 0 })
 	if l.noAPI != nil || alarmed || l.writer != "" || !l.runsAnywhere(inventory.Etcd, templates.EtcdService) {
 		return
 	}
 	for i, h := range l.status.Hosts {
-		if _, serves := l.servers[h.Name]; !serves || l.examined[i].Probes[templates.APIServerService] != nil {
+		full := slices.ContainsFunc(Errors(l.examined[i].Probes), func(f *diagnose.Finding) bool { return f.Fault == "disk-full" })
+		if _, serves := l.servers[h.Name]; !serves || full || l.examined[i].Probes[templates.APIServerService] != nil {
 			continue
 		}
 		if l.examined[i].Probes.Passed(templates.APIServerService) {
@@ -109,6 +111,9 @@ func (l *look) work(ctx context.Context) diagnose.Probes {
 	findings, err := tester.TryWork(ctx, l.writer, l.cluster.AsAdmin())
 	if CannotTest(err) != nil { // which the test of its pod reports
 		return nil
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) { // the host has answered its other probes
+		return diagnose.Probes{ProbeWork: diagnose.NotCreated("test object", err)}
 	}
 	if err != nil {
 		return diagnose.Probes{ProbeWork: diagnose.Unreachable(err)}
