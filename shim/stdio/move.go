@@ -58,6 +58,16 @@ func move(to, from *os.File, sizes *sizer) (moved int64, err error) {
 	}
 }
 
+// drain is move for an output. When the other side of a terminal is closed, Linux can return EIO while
+// data is still on its way from the flip buffer. The next read gets that data, so only two in a row are the end.
+func drain(to, from *os.File, sizes *sizer) (moved int64, err error) {
+	moved, err = move(to, from, sizes)
+	for n := int64(1); n > 0 && errors.Is(err, unix.EIO); moved += n {
+		n, err = move(to, from, sizes)
+	}
+	return moved, err
+}
+
 // cannotTake reports whether a disk refused data.
 func cannotTake(err error) bool {
 	for _, e := range []unix.Errno{unix.ENOSPC, unix.EDQUOT, unix.EFBIG, unix.EROFS, unix.EIO} {

@@ -95,11 +95,11 @@ func (s *Streams) ProcessEnded() {
 
 func (s *Streams) moveOutput(to, from *os.File) {
 	sizes := newSizer(to, from)
-	_, err := move(to, from, &sizes)
+	_, err := drain(to, from, &sizes)
 	for errors.Is(err, os.ErrDeadlineExceeded) { // the process has ended
 		var moved int64
 		if err = from.SetReadDeadline(time.Now().Add(quietTimeout)); err == nil {
-			moved, err = move(to, from, nil)
+			moved, err = drain(to, from, nil)
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) && moved == 0 && unread(from) == 0 {
 			s.mu.Lock()
