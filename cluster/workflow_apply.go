@@ -30,7 +30,7 @@ func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
 	if created, err := c.CreateBackup(ctx); err != nil { // the cluster works
 		c.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
 	} else {
-		c.note(fmt.Sprintf("The first backup is on %s, and was restored to test it.", created.On))
+		c.note(fmt.Sprintf("The first backup is on %s, and has passed a test restore.", created.On))
 	}
 	return r, nil
 }

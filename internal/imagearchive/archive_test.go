@@ -124,7 +124,7 @@ func TestDamageIsRefused(t *testing.T) {
 		"text":              {strings.Repeat("text ", 200), "read it as tar"},
 		"changed layer":     {strings.Replace(layout, "layer of", "LAYER OF", 1), "does not match its checksum"},
 		"missing layer":     {layout[:1024] + layout[2048:], "is missing"},
-		"cut in a file":     {layout[:1540], "unexpected EOF"},
+		"cut in a file":     {layout[:1540], "it is truncated (unexpected EOF)"},
 		"cut after a file":  {layout[:2048], "neither an OCI layout"},
 		"checksum of gzip":  {compressed[:len(compressed)-8] + "12345678", "invalid checksum"},
 		"no name":           {archivetest.Layout(t, "amd64", "web", "latest"), "has no name"},

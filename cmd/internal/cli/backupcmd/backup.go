@@ -122,7 +122,7 @@ func (o *backupCreateOptions) run(ctx context.Context, c *session.Session, _ []s
 	}
 	tested := ""
 	if made.Restorable {
-		tested = ", restored and opened to test it"
+		tested = "; it has passed a test restore"
 	}
 	c.Say("%s on %s: revision %d, %s%s", made.Backup.Name, made.On, made.Revision, atomicfile.Size(made.Backup.Size), tested)
 	if o.to == "" || !made.Restorable {

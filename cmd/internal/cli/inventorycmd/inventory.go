@@ -6,7 +6,9 @@ package inventorycmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -33,6 +35,7 @@ func newInventoryCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "check",
 		Short:   "Validate the inventory file",
+		Long:    "Validate the inventory file, without connecting to any host. The contents of image archives are not read; `muster check` verifies them.",
 		Example: "muster inventory check -f prod.yaml",
 		Args:    cobra.NoArgs,
 		RunE:    console.RunE(o.run),
@@ -46,6 +49,11 @@ func (o *inventoryCheckOptions) run(_ context.Context, s console.Streams, _ []st
 	inv, err := inventoryfile.Read(o.File)
 	s.Warn(inv.API.OIDC.Warning())
 	warnOfVariables(s, inv)
+	for _, path := range inv.Settings.Images {
+		if _, err := os.Stat(path); err != nil {
+			s.Warn(fmt.Sprintf("an archive of images is missing (%v): `muster images save --to FILE` creates one", err))
+		}
+	}
 	if report := reportInventory(s.Out, o.Output, o.File, inv, err); report != nil {
 		return report
 	}

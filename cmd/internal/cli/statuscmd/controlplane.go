@@ -61,7 +61,7 @@ func printControlPlane(out io.Writer, st cluster.Status) error {
 	}
 	var lines []string
 	if b := st.Backup; b != nil {
-		lines = append(lines, fmt.Sprintf("The newest backup is %s old, on %s, and was restored to test it.", prose.Ago(time.Since(b.Created)), b.On))
+		lines = append(lines, fmt.Sprintf("The newest backup is %s old, on %s, and has passed a test restore.", prose.Ago(time.Since(b.Created)), b.On))
 	} else if st.Etcd != nil {
 		lines = append(lines, "There is no backup that can be restored: `muster backup create` creates one.")
 	}

@@ -71,5 +71,5 @@ func firewallNote(inv inventory.Inventory, have cluster.State) string {
 	if len(hosts) == 0 {
 		return ""
 	}
-	return prose.Paragraph("ufw or firewalld is active on "+prose.ShortList(hosts)+": muster opens the ports there at the next init, join or apply.") + "\n\n"
+	return prose.Paragraph("ufw or firewalld is active on "+prose.ShortList(hosts)+": ports that are blocked there need no action, because muster opens them at the next init, join or apply.") + "\n\n"
 }
