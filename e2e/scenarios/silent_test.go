@@ -94,21 +94,23 @@ func (u *user) largePods(t *testing.T) {
 	u.kubectl(t, "delete", "pods", "--selector=app=large", "--wait=false")
 }
 
+// fillEtcd exceeds a quota of 32 MiB with ConfigMaps that have the label app=large.
+func (u *user) fillEtcd(t *testing.T) {
+	object := `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "large-", "labels": {"app": "large"}}, "data": {"text": "` + strings.Repeat("x", 900_000) + `"}}`
+	if r := u.run(t, "kubectl", "", "create", "--validate=false", "-f", u.fileWith(t, strings.Repeat(object, 42))); !strings.Contains(r.stderr, "database space exceeded") {
+		t.Fatal(r)
+	}
+}
+
 // fullEtcd reaches the quota twice: with objects that are deleted, and with objects that are needed.
 func (u *user) fullEtcd(t *testing.T) {
-	fill := func() {
-		object := `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "large-", "labels": {"app": "large"}}, "data": {"text": "` + strings.Repeat("x", 900_000) + `"}}`
-		if r := u.run(t, "kubectl", "", "create", "--validate=false", "-f", u.fileWith(t, strings.Repeat(object, 42))); !strings.Contains(r.stderr, "database space exceeded") {
-			t.Fatal(r)
-		}
-	}
-	fill()
+	u.fillEtcd(t)
 	defrag := u.remedy(t, "has the alarm NOSPACE", "status")[1:]
 	u.kubectl(t, "delete", "configmaps", "-l", "app=large", "--wait=false")
 	t.Log(u.muster(t, defrag...))
 	u.runsAgain(t, time.Minute)
 
-	fill()
+	u.fillEtcd(t)
 	u.refused(t, "raise `etcd.quota` in the inventory and run `muster apply`", "status")
 	u.edit(t, "quota: 32Mi", "quota: 1Gi")
 	t.Log(u.muster(t, "apply"))

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build vm
+
+package scenarios
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var writeExamples = flag.Bool("examples", false, "write the output of each runbook that passes into its page")
+
+const (
+	exampleBegin = "<!-- example: written by e2e/scenarios -->\n"
+	exampleEnd   = "<!-- example: end -->\n"
+)
+
+var (
+	example = regexp.MustCompile(`(?s)\n` + exampleBegin + `.*?` + exampleEnd)
+	heading = regexp.MustCompile(`(?m)^#+ `)
+	// verification is the last paragraph of a runbook's form. The example follows it.
+	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
+	// progress matches consecutive lines that begin with the elapsed time, and their continuations.
+	progress = regexp.MustCompile(`(?m)(^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*)+`)
+)
+
+// runbook runs the commands of one runbook of the manual, and records their output.
+type runbook struct {
+	*user
+	t      *testing.T
+	text   string // without its example
+	output strings.Builder
+}
+
+// atHome makes the directory of the programs the user's home, so that examples have ordinary paths.
+func (u *user) atHome(t *testing.T) {
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	u.env = append(u.env, "HOME="+u.dir, "XDG_CACHE_HOME="+cache, "XDG_CONFIG_HOME=", "XDG_DATA_HOME=", "PATH="+u.dir+":"+os.Getenv("PATH"))
+}
+
+// follow runs steps as a subtest for the runbook below a heading of a page in docs/operations.
+func (u *user) follow(t *testing.T, page, title string, steps func(*runbook)) {
+	t.Helper()
+	stage(t, title, func(t *testing.T) {
+		path := filepath.Join("../../docs/operations", page)
+		_, text, _ := splitPage(t, path, title)
+		r := &runbook{user: u, t: t, text: text}
+		steps(r)
+		if !*writeExamples || t.Failed() {
+			return
+		}
+		before, text, after := splitPage(t, path, title)
+		end := verification.FindStringIndex(text)[1]
+		block := fmt.Sprintf("\n%s```console\n%s```\n%s", exampleBegin, r.output.String(), exampleEnd)
+		must(t, os.WriteFile(path, []byte(before+text[:end]+block+text[end:]+after), 0o644))
+	})
+}
+
+// splitPage returns the text of a runbook without its example, and the rest of the page.
+func splitPage(t *testing.T, path, title string) (before, text, after string) {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	must(t, err)
+	before, text, found := strings.Cut(string(page), "# "+title+"\n")
+	if next := heading.FindStringIndex(text); next != nil {
+		text, after = text[:next[0]], text[next[0]:]
+	}
+	if !found || !verification.MatchString(text) {
+		t.Fatalf("%s has no runbook %q", path, title)
+	}
+	return before + "# " + title + "\n", example.ReplaceAllString(text, ""), after
+}
+
+// shell runs a command, which the runbook must contain except for --yes. It first replaces pairs of placeholders and values.
+func (r *runbook) shell(command string, replace ...string) (typed, output string, code int) {
+	r.t.Helper()
+	if written := strings.TrimSuffix(command, " --yes"); !strings.Contains(r.text, written) {
+		r.t.Errorf("the runbook does not have the command %q", written)
+	}
+	typed = strings.NewReplacer(replace...).Replace(command)
+	cmd := exec.CommandContext(r.t.Context(), "sh", "-c", typed)
+	cmd.Dir, cmd.Env = r.dir, append(slices.Clone(r.env), "MUSTER_INVENTORY=")
+	out, err := cmd.CombinedOutput()
+	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+		must(r.t, err)
+	}
+	r.t.Logf("$ %s\n%s", typed, out)
+	return typed, strings.ReplaceAll(string(out), r.dir, "~"), cmd.ProcessState.ExitCode()
+}
+
+// record adds a command to the example. It leaves out the progress, and the middle of a long output.
+func (r *runbook) record(command, output string) {
+	const first, last = 10, 8
+	lines := slices.Collect(strings.Lines(progress.ReplaceAllString(output, "...\n")))
+	if len(lines) > first+last+1 {
+		lines = slices.Concat(lines[:first], []string{"...\n"}, lines[len(lines)-last:])
+	}
+	fmt.Fprintf(&r.output, "$ %s\n%s", command, strings.Join(slices.Compact(lines), ""))
+}
+
+// do runs a command that must succeed.
+func (r *runbook) do(command string, replace ...string) {
+	r.t.Helper()
+	typed, output, code := r.shell(command, replace...)
+	if code != 0 {
+		r.t.Fatalf("exit code %d", code)
+	}
+	r.record(typed, output)
+}
+
+// shows repeats a command until it prints a text, whatever its exit code.
+func (r *runbook) shows(command, want string) {
+	r.t.Helper()
+	r.record(command, r.await(command, want))
+}
+
+// healthy waits for a good status, and records only its verdict.
+func (r *runbook) healthy(want string) {
+	r.t.Helper()
+	verdict, _, _ := strings.Cut(r.await("muster status", "is healthy"+want), "\n\n")
+	r.record("muster status", verdict+"\n...\n")
+}
+
+func (r *runbook) await(command, want string) (output string) {
+	r.t.Helper()
+	eventually(r.t, 20*time.Second, command, func() error {
+		if _, output, _ = r.shell(command); !strings.Contains(strings.Join(strings.Fields(output), " "), want) {
+			return fmt.Errorf("the output lacks %q", want)
+		}
+		return nil
+	})
+	return output
+}
