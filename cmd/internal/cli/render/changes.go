@@ -156,8 +156,8 @@ func (d *description) lines(difference string) {
 func Plan(out io.Writer, r plan.Report) error {
 	changes := cluster.Summarize(r).Changes()
 	if changes == 0 {
-		return console.Streams{Out: out}.Resultf("Everything is as the inventory says: %d steps are right, nothing would change.", r.Unchanged)
+		return console.Streams{Out: out}.Resultf("Everything is as the inventory says: %d steps checked, nothing would change.", r.Unchanged)
 	}
-	_, err := fmt.Fprintf(out, "%s%s would change something, %d are right.\n", Changes(r, true, console.Columns(out)), prose.Plural(changes, "step"), r.Unchanged)
+	_, err := fmt.Fprintf(out, "%s%s would change something, %d would not.\n", Changes(r, true, console.Columns(out)), prose.Plural(changes, "step"), r.Unchanged)
 	return err
 }
