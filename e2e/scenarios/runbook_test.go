@@ -30,8 +30,8 @@ var (
 	heading = regexp.MustCompile(`(?m)^#+ `)
 	// verification is the last paragraph of a runbook's form. The example follows it.
 	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
-	// progress matches consecutive lines that begin with the elapsed time, and their continuations.
-	progress = regexp.MustCompile(`(?m)(^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*)+`)
+	// omitted matches lines of progress, the table of phases, and differences of the lab's own inventory file.
+	omitted = regexp.MustCompile(`(?m)^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*|^PHASE +FROM +TO\n(\S+ +\S+s +\S+s\n)+|^ +@@.*\n( {6}.*\n)*?.*127\.0\.0\.1, port.*\n( {6}.*\n)*`)
 )
 
 // runbook runs the commands of one runbook of the manual, and records their output.
@@ -96,13 +96,15 @@ func (r *runbook) shell(command string, replace ...string) (typed, output string
 		must(r.t, err)
 	}
 	r.t.Logf("$ %s\n%s", typed, out)
-	return typed, strings.ReplaceAll(string(out), r.dir, "~"), cmd.ProcessState.ExitCode()
+	computer, err := os.Hostname()
+	must(r.t, err)
+	return typed, strings.NewReplacer(r.dir, "~", "@"+computer+",", "@workstation,").Replace(string(out)), cmd.ProcessState.ExitCode()
 }
 
-// record adds a command to the example. It leaves out the progress, and the middle of a long output.
+// record adds a command to the example. It also leaves out the middle of a long output.
 func (r *runbook) record(command, output string) {
-	const first, last = 10, 8
-	lines := slices.Collect(strings.Lines(progress.ReplaceAllString(output, "...\n")))
+	const first, last = 12, 9
+	lines := slices.Compact(slices.Collect(strings.Lines(omitted.ReplaceAllString(output, "...\n"))))
 	if len(lines) > first+last+1 {
 		lines = slices.Concat(lines[:first], []string{"...\n"}, lines[len(lines)-last:])
 	}

@@ -84,7 +84,6 @@ func reviewChange(r *runbook) {
 }
 
 func undoChange(r *runbook) {
-	r.do("muster undo --dry-run")
 	r.do("muster undo --yes")
 	r.edit(r.t, lowerMaxPods, "")
 	r.healthy("")
