@@ -224,7 +224,7 @@ func (g Converge) announce(c *Cluster, s State) (string, []preflight.Finding) {
 	if u.Older {
 		slices.Reverse(parts)
 	}
-	return fmt.Sprintf("Kubernetes %s becomes %s: %s, %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, c.backupBefore(s, g), strings.Join(parts, ", and then ")), findings
+	return fmt.Sprintf("Kubernetes changes from %s to %s, %s. The order is: %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, c.backupBefore(s, g), strings.Join(parts, ", and then ")), findings
 }
 
 // Unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
@@ -267,7 +267,7 @@ func nodesInTurn(u *all.Upgrade) string {
 		what, drained = "the node ", ", which is drained before"
 	}
 	if len(u.Drained) == 0 {
-		drained = ", whose pods continue"
+		drained = ", whose pods keep running"
 	}
 	return what + prose.ShortList(u.Nodes) + drained
 }

@@ -240,17 +240,17 @@ func TestAnnounce(t *testing.T) {
 		want  string
 	}{
 		{to: "1.36.8", state: upgradable("1.36.8", "1.36")},
-		{to: "1.37.3", state: upgradable("1.36.8", "1.36"), want: "Kubernetes 1.36.8 becomes 1.37.3: with a backup at most an hour old, the API server of cp-1, and then the nodes cp-1, w-1, w-2, which are drained in turn."},
+		{to: "1.37.3", state: upgradable("1.36.8", "1.36"), want: "Kubernetes changes from 1.36.8 to 1.37.3, with a backup at most an hour old. The order is: the API server of cp-1, and then the nodes cp-1, w-1, w-2, which are drained in turn."},
 		{
 			to: "1.36.8", state: upgradable("1.37.3", "1.36"), goal: cluster.Converge{Older: true},
-			want: "Kubernetes 1.37.3 becomes 1.36.8: with a backup at most an hour old, the nodes cp-1, w-1, w-2, which are drained in turn, and then the API server of cp-1.",
+			want: "Kubernetes changes from 1.37.3 to 1.36.8, with a backup at most an hour old. The order is: the nodes cp-1, w-1, w-2, which are drained in turn, and then the API server of cp-1.",
 		},
-		{to: "1.36.8", state: interrupted(), goal: cluster.Converge{Older: true}, want: "Kubernetes 1.37.3 becomes 1.36.8: without a backup, as no API server answers, the API server of cp-1."},
+		{to: "1.36.8", state: interrupted(), goal: cluster.Converge{Older: true}, want: "Kubernetes changes from 1.37.3 to 1.36.8, without a backup, as no API server answers. The order is: the API server of cp-1."},
 		{
 			to: "1.36.3", state: withoutBackups(upgradable("1.36.8", "1.36")), goal: cluster.Converge{Older: true},
-			want: "Kubernetes 1.36.8 becomes 1.36.3: without a backup, as no control plane creates backups yet, the nodes cp-1, w-1, w-2, whose pods continue, and then the API server of cp-1.",
+			want: "Kubernetes changes from 1.36.8 to 1.36.3, without a backup, as no control plane creates backups yet. The order is: the nodes cp-1, w-1, w-2, whose pods keep running, and then the API server of cp-1.",
 		},
-		{to: "1.37.3", state: interrupted(), want: "Kubernetes 1.36.8 becomes 1.37.3: without a backup, as no API server answers, the nodes cp-1, w-1, w-2, which are drained in turn."},
+		{to: "1.37.3", state: interrupted(), want: "Kubernetes changes from 1.36.8 to 1.37.3, without a backup, as no API server answers. The order is: the nodes cp-1, w-1, w-2, which are drained in turn."},
 	} {
 		cl := planner(t)
 		cl.Inventory.Kubernetes = c.to

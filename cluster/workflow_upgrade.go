@@ -139,7 +139,7 @@ func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err
 // previousVersion asks the control planes which version they had before.
 func (c *Cluster) previousVersion(ctx context.Context) (string, error) {
 	if err := c.openBundle(NeedAgent); err != nil {
-		return "", fmt.Errorf("find the version before, which --to can name: %w", err)
+		return "", fmt.Errorf("find the previous version of Kubernetes (or name it with --to): %w", err)
 	}
 	c.Pool.Locked = false
 	s, err := c.observe(ctx, c.ControlPlanes()...)
@@ -148,7 +148,7 @@ func (c *Cluster) previousVersion(ctx context.Context) (string, error) {
 	}
 	previous := c.PreviousVersion(s)
 	if previous == "" {
-		return "", errors.Join(s.Unreachable(c.ControlPlanes()...), errors.New("no control plane has the programs of an earlier version of Kubernetes: name one by --to"))
+		return "", errors.Join(s.Unreachable(c.ControlPlanes()...), errors.New("no control plane has the programs of an earlier version of Kubernetes: name the version with --to"))
 	}
 	return previous, nil
 }
