@@ -189,8 +189,6 @@ func (r *runbook) kubeletVersion() string {
 }
 
 func upgradePatch(r *runbook) {
-	env := r.env
-	defer func() { r.env = env }() // the way back needs the former bundle
 	to := r.bundleOfNextPatch(r.t, r.kubeletVersion())
 	r.do("muster upgrade 1.37 --yes", "1.37", to)
 	r.shows("kubectl get nodes", "v"+to)
@@ -199,6 +197,7 @@ func upgradePatch(r *runbook) {
 func rollBack(r *runbook) {
 	from := r.kubeletVersion()
 	r.do("muster rollback --yes")
+	r.env = append(r.env, "MUSTER_BUNDLE=") // which had the next patch version
 	to := r.kubeletVersion()
 	if to == from {
 		r.t.Fatalf("the kubelet still has version %s", from)
