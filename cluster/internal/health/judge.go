@@ -35,7 +35,7 @@ var (
 	// other faults, in the order of their table.
 	order = slices.Concat(
 		[]string{"quorum-lost", "data-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "port-blocked", "disk-read-only", "disk-full"},
-		[]string{"api-isolated"}, suspects, []string{"unit-down", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
+		suspects, []string{"unit-down", "api-isolated", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
 	)
 )
 
@@ -140,7 +140,7 @@ func (p placed) explains(f placed) bool {
 	switch {
 	case p.Fault == "quorum-lost":
 		return true
-	case p.Fault == f.Fault && p.Fault == "disk-full":
+	case p.Fault == f.Fault && p.Fault == "disk-full", p.Fault == "api-isolated" && f.Fault == "api-cut-off":
 		return true
 	case f.Fault == "node-lost", f.Fault == "node-out-of-service", f.Fault == "node-unlisted": // whose remedies are needed too
 		return false

@@ -35,6 +35,7 @@ func TestCausesAndSymptoms(t *testing.T) {
 		{"undo before apply", "cp-1 drift, cp-1 last-run, cp-1 unit-down kube-apiserver.service, w-1 pod-api", true, "error cp-1 last-run 2, warning cp-1 drift 0"},
 		{"no API", "cp-1 service-fails kube-apiserver.service, w-1 service-fails muster-balancer.service", true, "error cp-1 service-fails 1"},
 		{"a firewall explains the balancer", "w-1 service-fails muster-balancer.service, w-1 kubelet-silent, w-1 api-cut-off, w-1 api-isolated", false, "error w-1 api-isolated 3"},
+		{"a damaged CA isolates a host too", "w-1 api-cut-off, w-1 api-isolated, w-1 drift", false, "error w-1 drift 2"},
 		{"an empty etcd", "cp-1 unit-down etcd.service, cp-1 data-lost, w-1 pod-api", true, "error cp-1 data-lost 2"},
 		{"lost disks", "w-1 not-installed, cp-1 api-checks, cp-1 quorum-lost", true, "error cp-1 quorum-lost 2"},
 	} {
