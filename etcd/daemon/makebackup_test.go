@@ -27,7 +27,7 @@ func TestReplacedKeysAreNotStored(t *testing.T) {
 	if err := os.Remove(keys.Name()); err != nil {
 		t.Fatal(err)
 	}
-	if err := copyAll([]backup.Source{bound}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "encryption.json was replaced") {
+	if err := copyAll([]backup.Source{bound}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "encryption.json changed while it ran") {
 		t.Errorf("got %v", err)
 	}
 	for _, bound.Name = range []string{templates.InventoryPath, templates.InventoryFilesPath} {
