@@ -252,6 +252,9 @@ func shrinkToOne(r *runbook) {
 	r.do("muster etcd what-if remove cp-3")
 	r.do("muster remove cp-3 --yes")
 	r.do("muster remove cp-2 --yes")
+	if n := strings.Count(r.output.String(), "remove one more host"); n != 1 {
+		r.t.Errorf("muster has asked %d times for an odd number of members, which only the first removal lacks", n)
+	}
 	r.unlist(r.t, "cp-2", "cp-3")
 	r.do("muster apply")
 	r.do("muster etcd members")

@@ -107,7 +107,7 @@ func TestRetiredVersionWithTheBundleOfAnEarlierRelease(t *testing.T) {
 
 	f.expect(exit.OK, "", "apply", "--bundle", old)
 	f.describe(next, version.Version)
-	f.expect(exit.OK, "Kubernetes "+retired+" becomes "+next, "apply")
+	f.expect(exit.OK, "Kubernetes changes from "+retired+" to "+next, "apply")
 	f.expect(exit.OK, "Set `kubernetes: "+retired, "rollback", "--yes", "--bundle", old)
 }
 
@@ -126,7 +126,7 @@ func TestUpgradeWritesTheVersionOnlyWhenItBegins(t *testing.T) {
 	f.expect(exit.Error, "not confirmed", "upgrade", next, "--bundle", nextBundle)
 	f.expect(exit.OK, "Dry run", "upgrade", next, "--bundle", nextBundle, "--dry-run")
 	f.expect(exit.OK, "has Kubernetes "+first, "upgrade")
-	f.expect(exit.OK, first+" becomes "+next, "upgrade", "v"+releases[1].Minor(), "--yes", "--bundle", nextBundle)
+	f.expect(exit.OK, "from "+first+" to "+next, "upgrade", "v"+releases[1].Minor(), "--yes", "--bundle", nextBundle)
 	f.expect(exit.OK, "Kubernetes "+next, "inventory", "check")
 	f.expect(exit.OK, "No drift", "drift", "--bundle", nextBundle)
 }

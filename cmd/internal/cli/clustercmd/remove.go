@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -53,14 +54,13 @@ func (o *removeOptions) run(ctx context.Context, c *session.Session, hosts []str
 func remove(ctx context.Context, c *session.Session, g cluster.Remove) error {
 	r, err := c.Remove(ctx, g)
 	if printLeaving(c, r); r.Done {
-		afterRemoval(c, g, r.Before.Rotating())
+		afterRemoval(c, g, r.Before)
 	}
 	return c.ReportLoss(r, nil, err)
 }
 
-// afterRemoval prints what is left to do for a person. rotating is set if the cluster was replacing
-// its CAs.
-func afterRemoval(c *session.Session, g cluster.Remove, rotating bool) {
+// afterRemoval prints what is left to do for a person.
+func afterRemoval(c *session.Session, g cluster.Remove, before cluster.State) {
 	knew := false
 	for _, name := range g.Hosts {
 		h, listed := c.Inventory.Host(name)
@@ -73,11 +73,16 @@ func afterRemoval(c *session.Session, g cluster.Remove, rotating bool) {
 		}
 	}
 	left := slices.DeleteFunc(c.Inventory.WithRole(inventory.Etcd), func(h inventory.Host) bool { return slices.Contains(g.Hosts, h.Name) })
-	if len(left)%2 == 0 {
+	if before.Members != nil { // the inventory may still list hosts that were removed earlier
+		left = slices.DeleteFunc(left, func(h inventory.Host) bool {
+			return !slices.ContainsFunc(before.Members, func(m etcd.Member) bool { return m.Name == h.Name })
+		})
+	}
+	if len(left) > 0 && len(left)%2 == 0 {
 		c.Say("before that: remove one more host with etcd, or add one: %d members tolerate no more failures than %d", len(left), len(left)-1)
 	}
 	if knew {
-		explainKnownKeys(c, rotating)
+		explainKnownKeys(c, before.Rotating())
 	}
 }
 
