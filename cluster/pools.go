@@ -37,6 +37,7 @@ func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(pools.M
 	if len(c.Inventory.Pools) == 0 {
 		return
 	}
+	c.Pool.LinkAll(ctx, c.ControlPlanes()) // see query.First
 	records, err := query.Pools(ctx, c.Inventory, c.ControlPlanes(), r)
 	if err != nil {
 		records, _ = query.CopiedPools(ctx, c.ControlPlanes(), c.shell()) // a new cluster has neither
@@ -88,6 +89,7 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if err := o.validate(c.Inventory); err != nil {
 		return nil, err
 	}
+	c.Pool.LinkAll(ctx, c.ControlPlanes())
 	on, err := query.First(ctx, c.ControlPlanes(), func(ctx context.Context, name string) (string, error) {
 		_, err := query.Get(ctx, c.Inventory, []string{name}, c.shell(), "/readyz")
 		return name, errors.Join(err, checkMark(ctx, c.shell(), c.Inventory, name))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -25,6 +26,7 @@ import (
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/sshkey"
 	"github.com/muster-project/muster/kubernetes"
@@ -297,6 +299,22 @@ func TestKeeperMakesWayForAnOperator(t *testing.T) {
 	if m := w.record().Members[0]; m.Phase != pools.Joining || m.Problem != "" {
 		t.Errorf("%+v", m)
 	}
+}
+
+// The records are requested from a second control plane if the first is slow. The pool must not remember that login as canceled.
+func TestLoadingMembersCancelsNoLogin(t *testing.T) {
+	w := newWorld(t, 3, 0, withDriver)
+	w.operate(func(c *cluster.Cluster) {
+		c.Pool.SSH.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if !poll.Sleep(ctx, 4*time.Second) {
+				return nil, ctx.Err()
+			}
+			return w.Dial(ctx, network, address)
+		}
+		c.LoadMembers(t.Context())
+		_, err := c.Pool.Link(t.Context(), c.ControlPlanes()[1])
+		must(t, err)
+	})
 }
 
 // BenchmarkJoin reports how much longer 200 members take than 20, with the sizes in turn.
