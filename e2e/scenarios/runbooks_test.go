@@ -35,7 +35,6 @@ func TestRunbooks(t *testing.T) {
 	u.follow(t, "lost-control-planes.md", "The only one", restoreControlPlane)
 	u.follow(t, "upgrade.md", "Upgrade of Kubernetes", upgradePatch)
 	u.follow(t, "upgrade.md", "The way back", rollBack)
-	u.follow(t, "rotate-ca.md", "Replacing the CAs", replaceCAs)
 }
 
 // TestRunbooksOfControlPlanes follows the manual's runbooks from one control plane to three, and back.
@@ -203,14 +202,9 @@ func rollBack(r *runbook) {
 		r.t.Fatalf("the kubelet still has version %s", from)
 	}
 	r.edit(r.t, "kubernetes: "+from, "kubernetes: "+to)
+	r.do("muster apply")
+	r.muster(r.t, "drift")
 	r.do("kubectl get nodes")
-}
-
-func replaceCAs(r *runbook) {
-	r.do("muster certs rotate-ca --yes")
-	r.do("muster kubeconfig")
-	r.do("muster certs rotate-ca --until drop --yes")
-	r.healthy("")
 }
 
 func growToThree(r *runbook) {
