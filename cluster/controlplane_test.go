@@ -12,7 +12,6 @@ import (
 
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/inventory"
 )
@@ -61,8 +60,8 @@ func TestControlPlane(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		spoil  func(*planes)
-		host   string // with the only finding
-		fault  string
+		host   string // the only one with findings
+		fault  string // of each of them
 		health string
 	}{
 		"all serve": {health: "survives the loss of one control plane"},
@@ -84,7 +83,7 @@ func TestControlPlane(t *testing.T) {
 		},
 		"a worker is cut off from all": {
 			spoil: func(p *planes) { p.dead = map[string][]string{"w-1": {"192.0.2.1", "192.0.2.2", "192.0.2.3"}} },
-			host:  "w-1", fault: "api-isolated", health: "survives the loss of one control plane",
+			host:  "w-1", fault: "api-cut-off api-cut-off api-cut-off api-isolated", health: "survives the loss of one control plane",
 		},
 		"a worker is cut off from one": {
 			spoil: func(p *planes) { p.dead = map[string][]string{"w-1": {"192.0.2.2"}} },
@@ -111,8 +110,14 @@ func TestControlPlane(t *testing.T) {
 				t.Errorf("got %q, want %q", st.Survival, c.health)
 			}
 			for _, h := range st.Hosts {
-				causes := slices.DeleteFunc(h.Findings, func(f diagnose.Finding) bool { return f.CausedBy != nil && f.Fault == "api-cut-off" })
-				if (h.Name == c.host) != (len(causes) == 1 && causes[0].Fault == c.fault) || len(causes) > 1 {
+				var got, want []string
+				for _, f := range h.Findings {
+					got = append(got, f.Fault)
+				}
+				if h.Name == c.host {
+					want = strings.Fields(c.fault)
+				}
+				if !slices.Equal(got, want) {
 					t.Errorf("%s: %+v", h.Name, h.Findings)
 				}
 			}
