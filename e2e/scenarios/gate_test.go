@@ -153,9 +153,7 @@ func TestLostDisks(t *testing.T) {
 	u.exits(t, 0, "is healthy", "status")
 	u.kubectl(t, "create", "configmap", "after-the-backup")
 	for _, name := range []string{"cp-2", "cp-3"} {
-		must(t, u.lab.Erase(t.Context(), name))
-		must(t, u.lab.Start(t.Context(), name))
-		must(t, u.lab.WaitSSH(t.Context(), name))
+		u.newDisk(t, name)
 	}
 	first := u.remedy(t, "next:", "status")
 	u.refused(t, "`muster etcd recover cp-1`", "replace", "cp-2")

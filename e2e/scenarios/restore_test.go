@@ -150,7 +150,12 @@ func (u *user) objects(t *testing.T) string {
 // backupFile returns the backup that was downloaded.
 func (u *user) backupFile(t *testing.T) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(u.dir, "*.backup"))
+	return onlyBackupIn(t, u.dir)
+}
+
+func onlyBackupIn(t *testing.T, dir string) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*.backup"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("downloaded: %q, %v", files, err)
 	}

@@ -54,13 +54,12 @@ func (u *user) follow(t *testing.T, page, title string, steps func(*runbook)) {
 	t.Helper()
 	stage(t, title, func(t *testing.T) {
 		path := filepath.Join("../../docs/operations", page)
-		_, text, _ := splitPage(t, path, title)
+		before, text, after := splitPage(t, path, title)
 		r := &runbook{user: u, t: t, text: text}
 		steps(r)
 		if !*writeExamples || t.Failed() {
 			return
 		}
-		before, text, after := splitPage(t, path, title)
 		end := verification.FindStringIndex(text)[1]
 		block := fmt.Sprintf("\n%s```console\n%s```\n%s", exampleBegin, r.output.String(), exampleEnd)
 		must(t, os.WriteFile(path, []byte(before+text[:end]+block+text[end:]+after), 0o644))

@@ -58,21 +58,18 @@ const (
 )
 
 // newDisk gives a machine an empty disk, and starts it.
-func (r *runbook) newDisk(machine string) {
-	must(r.t, r.lab.Erase(r.t.Context(), machine))
-	must(r.t, r.lab.Start(r.t.Context(), machine))
-	must(r.t, r.lab.WaitSSH(r.t.Context(), machine))
+func (u *user) newDisk(t *testing.T, machine string) {
+	t.Helper()
+	must(t, u.lab.Erase(t.Context(), machine))
+	must(t, u.lab.Start(t.Context(), machine))
+	must(t, u.lab.WaitSSH(t.Context(), machine))
 }
 
 // newBackup creates a backup, and returns its name.
 func (r *runbook) newBackup() string {
 	dir := r.t.TempDir()
 	r.muster(r.t, "backup", "create", "--to", dir)
-	files, err := filepath.Glob(dir + "/*.backup")
-	if err != nil || len(files) != 1 {
-		r.t.Fatalf("downloaded: %q, %v", files, err)
-	}
-	return strings.TrimSuffix(filepath.Base(files[0]), ".backup")
+	return strings.TrimSuffix(filepath.Base(onlyBackupIn(r.t, dir)), ".backup")
 }
 
 func reviewChange(r *runbook) {
@@ -178,7 +175,7 @@ func restoreInPlace(r *runbook) {
 func restoreControlPlane(r *runbook) {
 	name := r.newBackup()
 	r.muster(r.t, "backup", "download", name, "--to", r.dir)
-	r.newDisk("cp-1")
+	r.newDisk(r.t, "cp-1")
 	r.do("muster restore FILE --yes", "FILE", name+".backup")
 	r.healthy("")
 }
@@ -223,7 +220,7 @@ func serviceHardware(r *runbook) {
 }
 
 func replaceControlPlane(r *runbook) {
-	r.newDisk("cp-3")
+	r.newDisk(r.t, "cp-3")
 	r.do("muster check cp-3")
 	r.do("muster replace cp-3")
 	r.do("muster etcd members")
@@ -232,8 +229,8 @@ func replaceControlPlane(r *runbook) {
 
 func recoverQuorum(r *runbook) {
 	r.kubectl(r.t, "create", "configmap", "kept")
-	r.newDisk("cp-2")
-	r.newDisk("cp-3")
+	r.newDisk(r.t, "cp-2")
+	r.newDisk(r.t, "cp-3")
 	r.do("muster etcd recover cp-1 --yes")
 	r.do("muster replace cp-2")
 	r.do("muster replace cp-3")
