@@ -4,81 +4,97 @@ package pool
 
 import (
 	"context"
+	"errors"
 	"sync"
 )
 
 // once is a value that is produced once. The first caller produces it; the others wait
 // and get the same value or error. Unlike with sync.OnceValues, a caller stops waiting
-// when its context ends.
+// when its context ends, and an attempt that its caller has canceled does not count.
 type once[T any] struct {
-	mu    sync.Mutex
-	ready chan struct{} // closed when value and err are set; nil before the first call
-	value T
-	err   error
+	mu      sync.Mutex
+	current *attempt[T] // nil before the first call, and after a canceled one
 }
 
-func (a *once[T]) get(ctx context.Context, produce func() (T, error)) (T, error) {
-	ready, first := a.begin()
-	if first {
-		a.value, a.err = produce()
-		close(ready)
+type attempt[T any] struct {
+	ready    chan struct{} // closed when the other fields are set
+	value    T
+	err      error
+	canceled bool
+}
+
+func (o *once[T]) get(ctx context.Context, produce func() (T, error)) (T, error) {
+	for {
+		a, first := o.begin()
+		if first {
+			a.value, a.err = produce()
+			a.canceled = a.err != nil && errors.Is(context.Cause(ctx), context.Canceled)
+			o.end(a)
+		}
+		select {
+		case <-a.ready:
+			if !a.canceled {
+				return a.value, a.err
+			}
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil {
+			var none T
+			return none, context.Cause(ctx)
+		}
+	}
+}
+
+// begin returns the current attempt, and reports whether the caller has to make it.
+func (o *once[T]) begin() (a *attempt[T], first bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.current == nil {
+		o.current, first = &attempt[T]{ready: make(chan struct{})}, true
+	}
+	return o.current, first
+}
+
+func (o *once[T]) end(a *attempt[T]) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if a.canceled {
+		o.current = nil
+	}
+	close(a.ready)
+}
+
+// state returns the current attempt, which may be nil, and reports whether it has ended.
+func (o *once[T]) state() (a *attempt[T], ended bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.current == nil {
+		return nil, false
 	}
 	select {
-	case <-ready:
-		return a.value, a.err
-	case <-ctx.Done():
-		var none T
-		return none, context.Cause(ctx)
+	case <-o.current.ready:
+		return o.current, true
+	default:
+		return o.current, false
 	}
-}
-
-// begin reports whether the caller is the first.
-func (a *once[T]) begin() (ready chan struct{}, first bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.ready == nil {
-		a.ready, first = make(chan struct{}), true
-	}
-	return a.ready, first
 }
 
 // made returns the value. ok is false if it is not ready, or if there was an error.
-func (a *once[T]) made() (value T, ok bool) {
-	a.mu.Lock()
-	ready := a.ready
-	a.mu.Unlock()
-	select {
-	case <-ready: // never, when it is nil
+func (o *once[T]) made() (value T, ok bool) {
+	if a, ended := o.state(); ended {
 		return a.value, a.err == nil
-	default:
-		return value, false
 	}
+	return value, false
 }
 
 // failed reports whether the value could not be produced.
-func (a *once[T]) failed() bool {
-	a.mu.Lock()
-	ready := a.ready
-	a.mu.Unlock()
-	select {
-	case <-ready: // never, when it is nil
-		return a.err != nil
-	default:
-		return false
-	}
+func (o *once[T]) failed() bool {
+	a, ended := o.state()
+	return ended && a.err != nil
 }
 
 // pending reports whether the value is being produced.
-func (a *once[T]) pending() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.ready == nil {
-		return false
-	}
-	select {
-	case <-a.ready:
-		return false
-	default:
-		return true
-	}
+func (o *once[T]) pending() bool {
+	a, ended := o.state()
+	return a != nil && !ended
 }
