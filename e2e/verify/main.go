@@ -2,6 +2,7 @@
 
 // Command verify runs those tests on virtual machines that have not passed with the present code, and writes
 // their results to a page. A test that fails is run once more, and the page names it if it passes then.
+// Arguments after -- are passed to the tests.
 //
 // Directives in the comment of a test function describe it:
 //
@@ -26,7 +27,7 @@ import (
 func main() { os.Exit(program.Main("verify", run)) }
 
 func run(ctx context.Context, args []string, out, errOut io.Writer) error {
-	v := verifier{run: goTest, out: out}
+	v := verifier{out: out}
 	flags := flag.NewFlagSet("verify", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	pattern := flags.String("run", "", "regular expression for the names of the tests")
@@ -51,7 +52,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	v.all, v.commit = all, describeTree(ctx)
+	v.all, v.commit, v.run = all, describeTree(ctx), goTest(flags.Args()).run
 	if *dry {
 		return v.printPending(tests)
 	}
