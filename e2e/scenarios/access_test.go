@@ -94,12 +94,15 @@ func (p *provider) token(t *testing.T, group string) string {
 	return signed + "." + encode(signature)
 }
 
-// loginBy has a person use a token, which kubectl prefers to the plugin of the kubeconfig.
-func (u *user) loginBy(t *testing.T, p *provider) {
-	config := filepath.Join(t.TempDir(), "team")
-	if err := os.WriteFile(config, []byte(u.muster(t, "kubeconfig", "--oidc").stdout), 0o600); err != nil {
-		t.Fatal(err)
-	}
+// login has a person use a token, which kubectl prefers to the plugin of the kubeconfig.
+func (p *provider) login(book *runbook) {
+	u, t := book.user, book.t
+	config := filepath.Join(u.dir, "team.kubeconfig")
+	book.do("muster kubeconfig --oidc > team.kubeconfig")
+	const whoami = "kubectl --kubeconfig team.kubeconfig auth whoami"
+	_, identity, _ := book.shell(whoami, "whoami", "whoami --token="+p.token(t, "dev"))
+	contains(t, identity, "bob@example.com")
+	book.record(whoami, identity)
 	u.mayView(t, "support", "--kubeconfig="+config, "--token="+p.token(t, "support"))
 	if r := u.run(t, "kubectl", "", "get", "pods", "--kubeconfig="+config, "--token="+p.token(t, "system:masters")); !strings.Contains(r.stderr, "logged in") {
 		t.Errorf("a provider has made an administrator: %s", r)

@@ -16,18 +16,26 @@ import (
 // are written through a webhook, whose pod is reached only once its node has moved.
 func TestNewAddresses(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-addresses", Machines: lab.Standard(1, 2, 0, 1536)})
+	u.nameDemo(t)
 	u.muster(t, "init")
 	u.kubectl(t, "create", "configmap", "kept")
 	u.muster(t, "sample") // which installs the webhook's image
 	u.workingWebhook(t)
 
-	u.move(t, "10.77.0.", "10.77.0.1")
-	t.Log(u.muster(t, "apply"))
-	u.runsAgain(t, time.Minute)
-	for range 2 { // they join by the first member's new address
-		u.edit(t, "roles: [worker]", "roles: [worker, etcd]")
-	}
-	u.muster(t, "apply")
+	u.follow(t, "maintenance.md", "New addresses", func(r *runbook) {
+		r.move(r.t, "10.77.0.", "10.77.0.1")
+		r.do("muster apply")
+		r.shows("kubectl get nodes -o wide", "10.77.0.122")
+		r.healthy("")
+	})
+	u.follow(t, "grow-and-shrink.md", "Other roles", func(r *runbook) {
+		for range 2 { // they join by the first member's new address
+			r.edit(r.t, "roles: [worker]", "roles: [worker, etcd]")
+		}
+		r.do("muster plan")
+		r.do("muster apply")
+		r.healthy("")
+	})
 	u.muster(t, "backup", "create")
 
 	u.move(t, "10.77.0.1", "10.77.0.2")

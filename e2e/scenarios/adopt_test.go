@@ -52,12 +52,15 @@ func controlPlanesWithPods() []lab.Machine {
 func (k kubeadmCluster) adopted(t *testing.T, u *user) {
 	eventually(t, 2*time.Minute, "the workloads of kubeadm's cluster", func() error { return k.answers(t, u) })
 	token := u.kubectl(t, "create", "token", "default", "--duration=3h")
+	u.follow(t, "adopt.md", "Adopting a kubeadm cluster", func(r *runbook) {
+		k.findings(r)
+		k.underTraffic(r)
+		r.healthy("")
+	})
 	for _, part := range []struct {
 		name string
 		run  func(t *testing.T, u *user)
 	}{
-		{"all findings at once", k.findings},
-		{"under traffic", k.underTraffic},
 		{"undo names the way back", func(t *testing.T, u *user) {
 			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "`muster help adopt-guide` has the way back") {
 				t.Error(r)
@@ -99,15 +102,9 @@ func (k kubeadmCluster) answers(t *testing.T, u *user) error {
 }
 
 // findings corrects the inventory by what muster reports.
-func (k kubeadmCluster) findings(t *testing.T, u *user) {
-	r := u.run(t, "muster", "", "adopt", "--yes")
-	t.Log(r)
-	said := strings.Join(strings.Fields(r.stderr), " ")
-	for _, want := range []string{"network: {services: [10.96.0.0/12]}", "encapsulation: always", "api.example.test", "--event-ttl=3h"} {
-		if r.code != 2 || !strings.Contains(said, want) {
-			t.Errorf("want exit code 2 and %q", want)
-		}
-	}
+func (k kubeadmCluster) findings(r *runbook) {
+	u, t := r.user, r.t
+	contains(t, r.ends(2, "muster adopt --yes"), "network: {services: [10.96.0.0/12]}", "encapsulation: always", "api.example.test", "--event-ttl=3h")
 	if got := u.on(t, "cp-1", "ls /etc/muster 2>/dev/null || true"); got != "" {
 		t.Errorf("it has written %s", got)
 	}
@@ -122,7 +119,8 @@ func (k kubeadmCluster) containers(t *testing.T, u *user) []string {
 }
 
 // underTraffic counts the requests that fail and the pods that restart, while muster is killed once.
-func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
+func (k kubeadmCluster) underTraffic(r *runbook) {
+	u, t := r.user, r.t
 	before := k.containers(t, u)
 	writer := u.writer(t, "service", u.tunnel(t, k.client, "10.96.0.1:443"), outage.Ordinary())
 	ctx, stop := context.WithCancel(t.Context())
@@ -144,7 +142,7 @@ func (k kubeadmCluster) underTraffic(t *testing.T, u *user) {
 
 	outages, err := outage.During(t.Context(), []*outage.Writer{writer}, func() error {
 		k.killed(t, u)
-		t.Log(u.muster(t, "adopt", "--yes"))
+		r.do("muster adopt --yes")
 		return nil
 	})
 	if err != nil {

@@ -58,11 +58,18 @@ func TestEvents(t *testing.T) {
 // TestEventsWithNewCAs replaces the CAs of a cluster that has an etcd for Events, and restores a backup with the former ones.
 func TestEventsWithNewCAs(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-events-cas", Machines: lab.Standard(1, 0, 0, 2048)})
+	u.nameDemo(t)
 	u.edit(t, "\napi:\n", separateEvents)
 	u.muster(t, "init")
 	u.event(t, "cp-1", "first")
 	u.muster(t, "backup", "create", "--to", u.dir)
-	t.Log(u.muster(t, "certs", "rotate-ca", "--until", "drop", "--yes"))
+	u.follow(t, "rotate-ca.md", "Replacing the CAs", func(r *runbook) {
+		r.do("muster certs rotate-ca")
+		r.do("muster kubeconfig")
+		r.do("muster certs rotate-ca --until drop --yes")
+		r.do("muster certs status")
+		r.healthy("")
+	})
 	u.event(t, "cp-1", "rotated")
 	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
 	u.event(t, "cp-1", "restored")

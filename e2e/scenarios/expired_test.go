@@ -19,27 +19,29 @@ import (
 func TestExpired(t *testing.T) {
 	machines := []string{"cp-1", "w-1"}
 	u := newUser(t, lab.Spec{Name: "e2e-expired", Machines: lab.Standard(1, 1, 0, 1536)})
+	u.nameDemo(t)
 	u.edit(t, "\nhosts:", "\ncertificates: {validity: 10m}\nhosts:")
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")
+	u.follow(t, "certificates.md", "Switching the cluster off for months or years", func(r *runbook) {
+		r.do("muster certs status")
+		r.do("muster backup create --to DIR", "DIR", "~/safe")
+	})
 	for _, m := range machines {
-		if err := u.lab.Kill(t.Context(), m); err != nil {
-			t.Fatal(err)
-		}
+		must(t, u.lab.Kill(t.Context(), m))
 	}
 	time.Sleep(10*time.Minute + 10*time.Second)
 	for _, m := range machines {
-		if err := u.lab.Start(t.Context(), m); err != nil {
-			t.Fatal(err)
+		must(t, u.lab.Start(t.Context(), m))
+	}
+	u.follow(t, "certificates.md", "After a long time without power", func(r *runbook) {
+		r.shows("muster certs status", "EXPIRED")
+		r.do("muster apply")
+		r.allReady(r.t, machines...)
+		r.sampleAnswers(r.t, "w-1", "10.77.0.21")
+		if strings.Contains(r.ends(0, "muster certs status"), "EXPIRED") {
+			r.t.Error("a certificate is still expired")
 		}
-	}
-	if r := u.run(t, "muster", "", "certs", "status"); !strings.Contains(r.stdout, "EXPIRED") {
-		t.Errorf("no certificate has expired: %s", r)
-	}
-	t.Log(u.muster(t, "apply"))
-	u.allReady(t, machines...)
-	u.sampleAnswers(t, "w-1", "10.77.0.21")
-	if r := u.muster(t, "certs", "status"); strings.Contains(r.stdout, "EXPIRED") {
-		t.Error(r)
-	}
+		r.healthy("")
+	})
 }

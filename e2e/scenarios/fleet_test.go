@@ -24,49 +24,44 @@ func TestFleet(t *testing.T) {
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		machines = append(machines, lab.Machine{Name: name, Roles: []string{"control-plane", "etcd", "worker"}, MemoryMiB: 1536})
 	}
-	f := &fleet{user: newUser(t, lab.Spec{Name: "e2e-fleet", Machines: machines}), dir: t.TempDir()}
+	u := newUser(t, lab.Spec{Name: "e2e-fleet", Machines: machines})
+	f := &fleet{user: u, dir: filepath.Join(u.dir, "clusters")}
+	must(t, os.Mkdir(f.dir, 0o700))
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
 	f.build(t, before)
 	f.write(t, before, 110)
-	for _, part := range []struct {
-		name string
-		run  func(t *testing.T)
-	}{
-		{"installed in waves", func(t *testing.T) {
-			t.Log(f.muster(t, "fleet", "check", f.dir))
-			t.Log(f.muster(t, f.apply()...))
-			t.Log(f.muster(t, "fleet", "status", f.dir))
-			t.Log(f.muster(t, "fleet", "certs", f.dir))
-		}},
-		{"a fault in the second wave stops the upgrade", func(t *testing.T) { f.stops(t, before, after) }},
-		{"the same command continues", func(t *testing.T) {
-			f.removeFault(t, "cp-2", "kubelet")
-			t.Log(f.muster(t, f.apply()...))
-			f.versions(t, map[string]string{"cp-1": after, "cp-2": after, "cp-3": after})
-		}},
-		{"Ctrl-C in the second wave", func(t *testing.T) {
-			f.write(t, after, 98)
-			r := f.run(t, "muster", "wave 2 of 3", f.apply()...)
-			if r.code != 130 || !strings.Contains(r.stderr, "untouched: fleet-3") {
-				t.Errorf("Ctrl-C: %s", r)
-			}
-			f.pods(t, map[string]int{"cp-1": 98, "cp-3": 110})
-			t.Log(r, f.muster(t, f.apply()...))
-			f.pods(t, map[string]int{"cp-1": 98, "cp-2": 98, "cp-3": 98})
-		}},
-		{"a command on all hosts", func(t *testing.T) {
-			r := f.muster(t, "fleet", "exec", f.dir, "--", "hostname")
-			for i := range 3 {
-				if want := fmt.Sprintf("fleet-%d/cp-%[1]d | cp-%[1]d\n", i+1); !strings.Contains(r.stdout, want) {
-					t.Errorf("no %q in %s", want, r)
-				}
-			}
-		}},
-	} {
-		if !t.Run(part.name, part.run) {
-			t.FailNow()
+	t.Log(f.muster(t, "fleet", "check", f.dir))
+	f.follow(t, "fleet.md", "Change them in waves", func(r *runbook) {
+		applyInWaves(r, 0)
+		r.do("muster fleet status clusters/")
+	})
+	t.Log(f.muster(t, "fleet", "certs", f.dir))
+	f.follow(t, "fleet.md", "If a cluster fails", func(r *runbook) {
+		f.stops(r, before, after)
+		f.removeFault(r.t, "cp-2", "kubelet")
+		applyInWaves(r, 0)
+		f.versions(r.t, map[string]string{"cp-1": after, "cp-2": after, "cp-3": after})
+		r.do("muster fleet status clusters/")
+	})
+	stage(t, "Ctrl-C in the second wave", func(t *testing.T) {
+		f.write(t, after, 98)
+		apply := append([]string{"fleet", "apply", f.dir}, strings.Fields(waves)...)
+		r := f.run(t, "muster", "wave 2 of 3", apply...)
+		if r.code != 130 || !strings.Contains(r.stderr, "untouched: fleet-3") {
+			t.Errorf("Ctrl-C: %s", r)
 		}
-	}
+		f.pods(t, map[string]int{"cp-1": 98, "cp-3": 110})
+		t.Log(r, f.muster(t, apply...))
+		f.pods(t, map[string]int{"cp-1": 98, "cp-2": 98, "cp-3": 98})
+	})
+	stage(t, "a command on all hosts", func(t *testing.T) {
+		r := f.muster(t, "fleet", "exec", f.dir, "--", "hostname")
+		for i := range 3 {
+			if want := fmt.Sprintf("fleet-%d/cp-%[1]d | cp-%[1]d\n", i+1); !strings.Contains(r.stdout, want) {
+				t.Errorf("no %q in %s", want, r)
+			}
+		}
+	})
 }
 
 // fleet is the clusters fleet-1 on cp-1, and so on, with a directory of their inventories.
@@ -98,9 +93,11 @@ func (f *fleet) write(t *testing.T, version string, maxPods int) {
 	}
 }
 
-// apply is the command that is repeated.
-func (f *fleet) apply() []string {
-	return []string{"fleet", "apply", f.dir, "--yes", "--waves", "canary,50%,100%", "--settle", "5s"}
+const waves = "--yes --waves canary,50%,100% --settle 5s"
+
+// applyInWaves runs the command that is repeated. It returns its output.
+func applyInWaves(r *runbook, code int) string {
+	return r.ends(code, "muster fleet apply", "apply", "apply clusters/ "+waves)
 }
 
 const kubeletConfiguration = "/var/lib/kubelet/config.yaml"
@@ -129,18 +126,15 @@ func (f *fleet) versions(t *testing.T, want map[string]string) {
 }
 
 // stops has the new kubelet of the second cluster not start.
-func (f *fleet) stops(t *testing.T, before, after string) {
+func (f *fleet) stops(r *runbook, before, after string) {
+	t := r.t
 	const fingerprint = `find /etc /opt /var/lib/muster ` + kubeletConfiguration + ` -xdev -type f -printf '%p %T@ %C@\n' | sort | sha256sum; ` +
 		`systemctl show -p ExecMainStartTimestampMonotonic etcd kube-apiserver containerd kubelet`
 	f.plantFault(t, "cp-2", "kubelet", after)
 	untouched := f.on(t, "cp-3", fingerprint)
 	f.write(t, after, 110)
 	t.Log(f.muster(t, "fleet", "plan", f.dir))
-	r := f.run(t, "muster", "", f.apply()...)
-	t.Log(r)
-	if r.code != 5 || !strings.Contains(r.stderr, "muster: fleet-2: cp-2: kubelet") || !strings.Contains(r.stderr, "untouched: fleet-3") {
-		t.Errorf("want the failure of fleet-2, and fleet-3 untouched: %s", r)
-	}
+	contains(t, applyInWaves(r, 5), "muster: fleet-2: cp-2: kubelet", "untouched: fleet-3")
 	if now := f.on(t, "cp-3", fingerprint); now != untouched {
 		t.Errorf("cp-3 was changed:\n%s\n%s", untouched, now)
 	}

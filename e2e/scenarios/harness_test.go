@@ -129,7 +129,7 @@ func logConsoles(t *testing.T, l *lab.Lab, machines []lab.Machine) {
 // userIn returns a user without machines, whose files are in the directory of the programs.
 func userIn(dir string) *user {
 	u := &user{dir: dir, inventory: filepath.Join(dir, "muster.yaml"), config: filepath.Join(dir, "kubeconfig")}
-	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, "config"), "XDG_DATA_HOME="+filepath.Join(dir, "data"))
+	u.env = append(os.Environ(), "MUSTER_INVENTORY="+u.inventory, "KUBECONFIG="+u.config, "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "XDG_DATA_HOME="+filepath.Join(dir, ".local/share"))
 	return u
 }
 

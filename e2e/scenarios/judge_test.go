@@ -92,7 +92,7 @@ func (c *campaign) judge(ctx context.Context, t *testing.T) error {
 
 // openBackup does what docs/backup.md describes for age, zstd and tar.
 func (c *campaign) openBackup(t *testing.T) error {
-	key, err := os.ReadFile(filepath.Join(c.dir, "config/muster/backup.key"))
+	key, err := os.ReadFile(filepath.Join(c.dir, ".config/muster/backup.key"))
 	must(t, err)
 	identities, err := age.ParseIdentities(bytes.NewReader(key))
 	must(t, err)

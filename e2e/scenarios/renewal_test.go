@@ -22,11 +22,13 @@ func TestRenewal(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-renewal", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: []string{"control-plane"}}, {Name: "cp-2", Roles: []string{"etcd"}}, {Name: "w-1"},
 	}})
+	u.nameDemo(t)
 	provider := u.identityProvider(t)
 	u.edit(t, "\nhosts:", "\ncertificates: {validity: "+validity.String()+"}\npodSecurity: {enforce: baseline}\nhosts:")
 	t.Log(u.muster(t, "init"))
 	expired := time.After(validity + 30*time.Second)
 	u.muster(t, "sample")
+	u.on(t, "w-1", "nft 'add table ip blocked; add chain ip blocked out { type filter hook output priority 0; }; add rule ip blocked out tcp dport 7445 reject'")
 	machines := []string{"cp-1", "cp-2", "w-1"}
 	const started = "systemctl show -p Id,ExecMainPID etcd kube-apiserver kube-controller-manager kube-scheduler kubelet muster-balancer"
 	before := make(map[string]string)
@@ -39,9 +41,10 @@ func TestRenewal(t *testing.T) {
 	failed := u.whileVisited(t, func() {
 		outages, _ = outage.During(t.Context(), writers, func() error { // which returns no error
 			t.Run("a login has the rights of its group", u.login)
-			t.Run("so has one of a provider", func(t *testing.T) { u.loginBy(t, provider) })
+			u.follow(t, "logins.md", "Through an identity provider", provider.login)
 			t.Run("a privileged pod is refused", u.podSecurity)
 			t.Run("Secrets are encrypted", func(t *testing.T) { u.secrets(t, "cp-2") })
+			u.follow(t, "certificates.md", "A host does not renew its certificates", unblockRenewal)
 			<-expired
 			return nil
 		})
@@ -66,4 +69,15 @@ func TestRenewal(t *testing.T) {
 	u.kubectl(t, "logs", u.pods(t, "app=hello")[0].name)
 	u.sampleAnswers(t, "w-1", "10.77.0.11")
 	u.muster(t, "backup", "create")
+}
+
+func unblockRenewal(r *runbook) {
+	eventually(r.t, 90*time.Second, "a renewal fails", func() error {
+		time.Sleep(3 * time.Second)
+		_, err := r.hosts.Run(r.t.Context(), "w-1", "journalctl -q -u muster-renew | grep -q 7445")
+		return err
+	})
+	r.shows("muster status", "7445")
+	r.on(r.t, "w-1", "nft delete table ip blocked && systemctl start muster-renew")
+	r.do("muster certs status", "status", "status w-1")
 }

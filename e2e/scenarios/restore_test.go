@@ -89,12 +89,16 @@ func TestRestoreOnNewMachine(t *testing.T) {
 		{Name: "cp-1", MemoryMiB: memory}, {Name: "cp-2", MemoryMiB: memory, Spare: true}, {Name: "w-1"},
 	}})
 	ports := regexp.MustCompile(`(?s)name: cp-1.*?(port: \d+).*name: cp-2.*?(port: \d+)`).FindStringSubmatch(u.file(t))
-	hostKey := u.on(t, "w-1", "mkdir /srv/muster; cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub")
-	u.on(t, "cp-1", "echo 10.77.0.21 nas.example.com >> /etc/hosts")
-	u.edit(t, "\nhosts:", "\nbackup: {copies: [{sftp: 'sftp://root@nas.example.com/srv/muster', hostKey: "+hostKey+"}]}\nhosts:")
+	u.nameDemo(t)
 	u.muster(t, "init")
-	key := u.on(t, "cp-1", "systemctl start muster-backup 2>/dev/null; cat /var/lib/muster-backup/ssh.key.pub")
-	u.on(t, "w-1", "echo '"+key+"' >> /root/.ssh/authorized_keys")
+	u.follow(t, "backup-and-restore.md", "Copies elsewhere", func(r *runbook) {
+		hostKey := r.on(r.t, "w-1", "mkdir /srv/muster; cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub")
+		r.edit(r.t, "\nhosts:", "\nbackup: {copies: [{sftp: 'sftp://root@nas.example.com/srv/muster', hostKey: "+hostKey+"}]}\nhosts:")
+		r.do("muster apply")
+		r.admitCopies(r.t, "cp-1")
+		r.on(r.t, "cp-1", "systemctl start muster-backup")
+		r.do("muster status")
+	})
 	u.muster(t, "sample")
 	u.fill(t, megabytes)
 	u.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
@@ -108,10 +112,15 @@ func TestRestoreOnNewMachine(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(filepath.Join(u.dir, "copied.backup"), copied.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes")) // writes the inventory
-	u.edit(t, "10.77.0.11", "10.77.0.12")
-	u.edit(t, ports[1], ports[2])
-	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	u.follow(t, "backup-and-restore.md", "Restore on new machines", func(r *runbook) {
+		r.do("muster restore FILE --yes", "FILE", "copied.backup") // writes the inventory
+		r.edit(r.t, "10.77.0.11", "10.77.0.12")
+		r.edit(r.t, ports[1], ports[2])
+		r.do("muster restore FILE --yes", "FILE", "copied.backup")
+		r.admitCopies(r.t, "cp-2")
+		r.do("muster backup create")
+		r.healthy("")
+	})
 	u.allReady(t, "cp-1", "w-1")
 	if diff := difference(before, u.objects(t)); diff != "" {
 		t.Errorf("the objects have changed:\n%s", diff)
@@ -120,6 +129,13 @@ func TestRestoreOnNewMachine(t *testing.T) {
 	u.kubectl(t, "rollout", "status", "deployment/hello", "--timeout=3m")
 	u.sampleAnswers(t, "w-1", "10.77.0.12")
 	u.runsAgain(t, time.Minute)
+}
+
+// admitCopies lets a control plane's machine log in to the SFTP server on w-1.
+func (u *user) admitCopies(t *testing.T, machine string) {
+	u.on(t, machine, "echo 10.77.0.21 nas.example.com >> /etc/hosts")
+	key := u.on(t, machine, "systemctl start muster-backup 2>/dev/null; cat /var/lib/muster-backup/ssh.key.pub")
+	u.on(t, "w-1", "echo '"+key+"' >> /root/.ssh/authorized_keys")
 }
 
 // fill creates ConfigMaps of one megabyte each, which compress as ordinary text does.

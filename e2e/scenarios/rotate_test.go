@@ -22,28 +22,33 @@ import (
 // minutes.
 func TestRotateCA(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-rotate", Machines: lab.Standard(1, 1, 0, 2048)})
+	u.nameDemo(t)
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")
 	before := u.trusted(t)
 	w := u.write(t, "local-address", u.tunnel(t, "w-1", "127.0.0.1:7443"))
 	for _, until := range []string{"trust", "reissue", "switch"} {
 		t.Run("back after "+until, func(t *testing.T) {
-			u.rotate(t, w, 0, "--until", until)
+			u.rotate(t, w, "--until", until)
 			if r := u.muster(t, "certs", "status"); !strings.Contains(r.stdout, until+", is complete") {
 				t.Errorf("certs status does not show the step: %s", r)
 			}
-			u.rotate(t, w, 0, "--abort")
+			u.rotate(t, w, "--abort")
 			if after := u.trusted(t); after != before {
 				t.Errorf("w-1 trusts\n%s\nwant\n%s", after, before)
 			}
 		})
 	}
-	t.Run("to another algorithm", func(t *testing.T) { u.rotateCompletely(t, w, before) })
+	u.follow(t, "rotate-ca.md", "After a control plane was removed", func(r *runbook) { rotateCompletely(r, w, before) })
 }
 
 // rotateCompletely replaces the CAs and the key for service accounts.
-func (u *user) rotateCompletely(t *testing.T, w *outage.Writer, before string) {
-	u.rotate(t, w, restartTime, "--algorithm", "rsa-3072", "--service-accounts")
+func rotateCompletely(book *runbook, w *outage.Writer, before string) {
+	u, t := book.user, book.t
+	book.do("muster secrets rotate")
+	whileWriting(t, w, restartTime, func() {
+		book.do("muster certs rotate-ca --service-accounts", "--service-accounts", "--service-accounts --algorithm rsa-3072")
+	})
 	u.confirmed(t, []*outage.Writer{w})
 	config, err := os.ReadFile(u.config)
 	if err != nil {
@@ -53,13 +58,13 @@ func (u *user) rotateCompletely(t *testing.T, w *outage.Writer, before string) {
 	if err := os.WriteFile(old, config, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u.muster(t, "kubeconfig")
+	book.do("muster kubeconfig")
 	w = u.write(t, "both-cas", u.tunnel(t, "w-1", "127.0.0.1:7443"))
 	if r := u.run(t, "muster", "", "certs", "rotate-ca", "--until", "drop", "--yes"); r.code != 1 || !strings.Contains(r.stderr, "pods have tokens of the other key") {
 		t.Errorf("want a refusal until pods have new tokens: %s", r)
 	}
 	u.on(t, "cp-1", "touch -d '2 hours ago' /etc/kubernetes/pki/sa.key")
-	u.rotate(t, w, restartTime, "--until", "drop", "--yes")
+	whileWriting(t, w, restartTime, func() { book.do("muster certs rotate-ca --until drop --yes") })
 	if after := u.trusted(t); after == before || strings.Count(after, "BEGIN") != 1 {
 		t.Errorf("w-1 trusts\n%s", after)
 	}
@@ -77,8 +82,8 @@ func (u *user) rotateCompletely(t *testing.T, w *outage.Writer, before string) {
 	if got := u.on(t, "cp-1", algorithm); got != "1" {
 		t.Errorf("cp-1 has %s", got)
 	}
-	if r := u.muster(t, "certs", "status"); strings.Contains(r.stdout, "being replaced") {
-		t.Error(r)
+	if strings.Contains(book.ends(0, "muster certs status"), "being replaced") {
+		t.Error("the rotation has not ended")
 	}
 	u.applyNothing(t, "cp-1", "w-1")
 	u.kubectl(t, "logs", "deployment/hello")
@@ -90,23 +95,26 @@ func (u *user) rotateCompletely(t *testing.T, w *outage.Writer, before string) {
 // together with etcd.
 const restartTime = 2 * time.Minute
 
-// rotate runs `muster certs rotate-ca`. Writes may fail for as long as outageTime, or not at all if
-// that is 0.
-func (u *user) rotate(t *testing.T, w *outage.Writer, outageTime time.Duration, args ...string) {
+// rotate runs `muster certs rotate-ca`, during which no write may fail.
+func (u *user) rotate(t *testing.T, w *outage.Writer, args ...string) {
+	t.Helper()
+	whileWriting(t, w, 0, func() { t.Log(u.muster(t, append([]string{"certs", "rotate-ca"}, args...)...)) })
+}
+
+// whileWriting makes a change. Writes may fail for as long as outageTime, or not at all if that is 0.
+func whileWriting(t *testing.T, w *outage.Writer, outageTime time.Duration, change func()) {
 	t.Helper()
 	all, err := outage.During(t.Context(), []*outage.Writer{w}, func() error {
-		t.Log(u.muster(t, append([]string{"certs", "rotate-ca"}, args...)...))
+		change()
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%s: %s", strings.Join(args, " "), all[0])
+	must(t, err)
+	t.Logf("writes: %s", all[0])
 	switch {
 	case outageTime == 0 && len(all[0].Failed) > 0:
-		t.Errorf("%s: %d writes failed", strings.Join(args, " "), len(all[0].Failed))
+		t.Errorf("%d writes failed", len(all[0].Failed))
 	case outageTime > 0 && all[0].Longest > outageTime:
-		t.Errorf("%s: no answer for %s, want at most %s", strings.Join(args, " "), all[0].Longest, outageTime)
+		t.Errorf("no answer for %s, want at most %s", all[0].Longest, outageTime)
 	}
 }
 

@@ -26,8 +26,9 @@ const (
 )
 
 var (
-	example = regexp.MustCompile(`(?s)\n` + exampleBegin + `.*?` + exampleEnd)
-	heading = regexp.MustCompile(`(?m)^#+ `)
+	example     = regexp.MustCompile(`(?s)\n` + exampleBegin + `.*?` + exampleEnd)
+	heading     = regexp.MustCompile(`(?m)^#+ `)
+	clusterName = regexp.MustCompile(`(?m)^cluster: .*`)
 	// verification is the last paragraph of a runbook's form. The example follows it.
 	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
 	// omitted matches lines of progress, the table of phases, and differences of the lab's own inventory file.
@@ -42,11 +43,9 @@ type runbook struct {
 	output strings.Builder
 }
 
-// atHome makes the directory of the programs the user's home, so that examples have ordinary paths.
-func (u *user) atHome(t *testing.T) {
-	cache, err := os.UserCacheDir()
-	must(t, err)
-	u.env = append(u.env, "HOME="+u.dir, "XDG_CACHE_HOME="+cache, "XDG_CONFIG_HOME=", "XDG_DATA_HOME=", "PATH="+u.dir+":"+os.Getenv("PATH"))
+// nameDemo gives the cluster the name that it has in the manual.
+func (u *user) nameDemo(t *testing.T) {
+	u.edit(t, clusterName.FindString(u.file(t)), "cluster: demo")
 }
 
 // follow runs steps as a subtest for the runbook below a heading of a page in docs/operations.
@@ -54,12 +53,13 @@ func (u *user) follow(t *testing.T, page, title string, steps func(*runbook)) {
 	t.Helper()
 	stage(t, title, func(t *testing.T) {
 		path := filepath.Join("../../docs/operations", page)
-		before, text, after := splitPage(t, path, title)
+		_, text, _ := splitPage(t, path, title)
 		r := &runbook{user: u, t: t, text: text}
 		steps(r)
 		if !*writeExamples || t.Failed() {
 			return
 		}
+		before, text, after := splitPage(t, path, title) // another scenario may have written to the page
 		end := verification.FindStringIndex(text)[1]
 		block := fmt.Sprintf("\n%s```console\n%s```\n%s", exampleBegin, r.output.String(), exampleEnd)
 		must(t, os.WriteFile(path, []byte(before+text[:end]+block+text[end:]+after), 0o644))
@@ -82,14 +82,18 @@ func splitPage(t *testing.T, path, title string) (before, text, after string) {
 }
 
 // shell runs a command, which the runbook must contain except for --yes. It first replaces pairs of placeholders and values.
+// The directory of the programs is the user's home, so that examples have ordinary paths.
 func (r *runbook) shell(command string, replace ...string) (typed, output string, code int) {
 	r.t.Helper()
 	if written := strings.TrimSuffix(command, " --yes"); !strings.Contains(r.text, written) {
 		r.t.Errorf("the runbook does not have the command %q", written)
 	}
 	typed = strings.NewReplacer(replace...).Replace(command)
+	cache, err := os.UserCacheDir()
+	must(r.t, err)
 	cmd := exec.CommandContext(r.t.Context(), "sh", "-c", typed)
-	cmd.Dir, cmd.Env = r.dir, append(slices.Clone(r.env), "MUSTER_INVENTORY=")
+	cmd.Dir = r.dir
+	cmd.Env = append(slices.Clone(r.env), "MUSTER_INVENTORY=", "HOME="+r.dir, "XDG_CACHE_HOME="+cache, "PATH="+r.dir+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
 		must(r.t, err)
@@ -113,11 +117,18 @@ func (r *runbook) record(command, output string) {
 // do runs a command that must succeed.
 func (r *runbook) do(command string, replace ...string) {
 	r.t.Helper()
+	r.ends(0, command, replace...)
+}
+
+// ends runs a command that must end with an exit code, and returns its output.
+func (r *runbook) ends(want int, command string, replace ...string) string {
+	r.t.Helper()
 	typed, output, code := r.shell(command, replace...)
-	if code != 0 {
-		r.t.Fatalf("exit code %d", code)
+	if code != want {
+		r.t.Fatalf("exit code %d, want %d", code, want)
 	}
 	r.record(typed, output)
+	return output
 }
 
 // shows repeats a command until it prints a text, whatever its exit code.
@@ -129,8 +140,13 @@ func (r *runbook) shows(command, want string) {
 // healthy waits for a good status, and records only its verdict.
 func (r *runbook) healthy(want string) {
 	r.t.Helper()
-	verdict, _, _ := strings.Cut(r.await("muster status", "is healthy"+want), "\n\n")
-	r.record("muster status", verdict+"\n...\n")
+	r.verdict("muster status", "is healthy"+want)
+}
+
+func (r *runbook) verdict(command, want string) {
+	r.t.Helper()
+	verdict, _, _ := strings.Cut(r.await(command, want), "\n\n")
+	r.record(command, verdict+"\n...\n")
 }
 
 func (r *runbook) await(command, want string) (output string) {

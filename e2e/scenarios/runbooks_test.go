@@ -11,19 +11,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/lab"
 )
 
 // TestRunbooks follows the manual's runbooks on a cluster with one control plane.
 func TestRunbooks(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-runbooks", Machines: []lab.Machine{{Name: "cp-1"}, {Name: "w-1", Spare: true}, {Name: "w-2"}}})
-	u.atHome(t)
-	u.list(t, "w-1") // a spare machine can be taken off the list again
-	u.edit(t, "cluster: e2e-runbooks\n", "cluster: demo\netcd: {quota: 32Mi}\n")
+	u := newUser(t, lab.Spec{Name: "e2e-runbooks", Machines: []lab.Machine{{Name: "cp-1"}, {Name: "w-1", Spare: true}, {Name: "w-2", Spare: true}}})
+	u.nameDemo(t)
+	u.list(t, "w-1", "w-2") // a spare machine can be taken off the list again
+	u.edit(t, "\nhosts:", "\netcd: {quota: 32Mi}\nhosts:")
 	u.muster(t, "init")
 	u.follow(t, "changes.md", "Review a change before it is made", reviewChange)
 	u.follow(t, "changes.md", "Undo the last run", undoChange)
 	u.follow(t, "changes.md", "Notice drift", noticeDrift)
+	u.follow(t, "changes.md", "Check for drift every hour", exportDrift)
 	u.follow(t, "maintenance.md", "Upgrades of the operating system", rollCommand)
 	u.follow(t, "dead-host.md", "The machine stays off for a while", keepMachineOff)
 	u.follow(t, "dead-host.md", "The machine will never return", removeDeadMachine)
@@ -35,6 +37,10 @@ func TestRunbooks(t *testing.T) {
 	u.follow(t, "lost-control-planes.md", "The only one", restoreControlPlane)
 	u.follow(t, "upgrade.md", "Upgrade of Kubernetes", upgradePatch)
 	u.follow(t, "upgrade.md", "The way back", rollBack)
+	u.follow(t, "upgrade.md", "The way back for etcd", rollBackEtcd)
+	u.follow(t, "upgrade.md", "Upgrade of etcd", upgradeEtcd)
+	u.follow(t, "certificates.md", "A machine was stolen or taken over", revokeMachine)
+	u.follow(t, "slips.md", "Undo a reset", restoreAfterReset)
 }
 
 // TestRunbooksOfControlPlanes follows the manual's runbooks from one control plane to three, and back.
@@ -42,11 +48,11 @@ func TestRunbooks(t *testing.T) {
 //verify:cores 2
 func TestRunbooksOfControlPlanes(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-runbooks3", Machines: []lab.Machine{{Name: "cp-1"}, {Name: "cp-2", Spare: true}, {Name: "cp-3", Spare: true}}})
-	u.atHome(t)
-	u.edit(t, "cluster: e2e-runbooks3\n", "cluster: demo\n")
+	u.nameDemo(t)
 	u.muster(t, "init")
 	u.follow(t, "grow-and-shrink.md", "Growing", growToThree)
 	u.follow(t, "maintenance.md", "Hardware", serviceHardware)
+	u.follow(t, "lost-control-planes.md", "One of three", restartControlPlane)
 	u.follow(t, "replace-host.md", "Replacing a host", replaceControlPlane)
 	u.follow(t, "lost-control-planes.md", "Two of three", recoverQuorum)
 	u.follow(t, "grow-and-shrink.md", "Shrinking", shrinkToOne)
@@ -90,6 +96,14 @@ func noticeDrift(r *runbook) {
 	r.shows("muster drift", "-podPidsLimit: 100000")
 	r.do("muster apply")
 	r.shows("muster drift", "No drift")
+}
+
+func exportDrift(r *runbook) {
+	r.do("muster drift --metrics FILE", "FILE", "muster.prom")
+	metrics, err := os.ReadFile(filepath.Join(r.dir, "muster.prom"))
+	must(r.t, err)
+	contains(r.t, string(metrics), `muster_drift_hosts{cluster="demo"} 0`)
+	r.record("cat muster.prom", string(metrics))
 }
 
 func rollCommand(r *runbook) {
@@ -204,6 +218,34 @@ func rollBack(r *runbook) {
 	r.do("kubectl get nodes")
 }
 
+func rollBackEtcd(r *runbook) {
+	must(r.t, os.CopyFS(filepath.Join(r.dir, "former"), os.DirFS(r.buildFormerEtcd(r.t))))
+	r.do("muster rollback --etcd former/muster-bundle-1.36.8-amd64.zip --yes", "/muster-bundle-1.36.8-amd64.zip", "")
+	r.shows("muster etcd members", " "+etcd.Unreported+" ")
+}
+
+func upgradeEtcd(r *runbook) {
+	contains(r.t, r.ends(0, "muster plan"), "becomes 3.7.")
+	r.do("muster apply")
+	r.shows("muster etcd members", " 3.7.")
+}
+
+func revokeMachine(r *runbook) {
+	must(r.t, r.lab.Kill(r.t.Context(), "w-2"))
+	r.do("muster remove --dead HOST --yes", "HOST", "w-2")
+	r.unlist(r.t, "w-2")
+	r.do("muster apply")
+	r.shows("kubectl -n kube-system get configmap muster-revocations -o yaml", "w-2")
+}
+
+func restoreAfterReset(r *runbook) {
+	r.kubectl(r.t, "create", "configmap", "last-write")
+	words := strings.Fields(r.ends(0, "muster reset --yes"))
+	r.do("muster restore FILE --yes", "FILE", words[len(words)-1])
+	r.healthy("")
+	r.kubectl(r.t, "get", "configmap", "last-write")
+}
+
 func growToThree(r *runbook) {
 	r.list(r.t, "cp-2", "cp-3")
 	r.do("muster check cp-2 cp-3")
@@ -216,6 +258,15 @@ func serviceHardware(r *runbook) {
 	must(r.t, r.lab.Reboot(r.t.Context(), "cp-2"))
 	r.survives(r.t)
 	r.do("muster maintenance cp-2 off")
+	r.healthy(survivesLoss)
+}
+
+func restartControlPlane(r *runbook) {
+	must(r.t, r.lab.Kill(r.t.Context(), "cp-3"))
+	r.shows("muster status", "cp-3")
+	r.kubectl(r.t, "create", "configmap", "while-off")
+	must(r.t, r.lab.Start(r.t.Context(), "cp-3"))
+	r.survives(r.t)
 	r.healthy(survivesLoss)
 }
 

@@ -110,7 +110,7 @@ func (u *user) undoReset(t *testing.T) {
 	u.kubectl(t, "create", "configmap", "last-write")
 	r := u.muster(t, "reset", "--yes")
 	t.Log(r)
-	usual, moved := filepath.Join(u.dir, "config/muster/backup.key"), filepath.Join(u.dir, "moved.key")
+	usual, moved := filepath.Join(u.dir, ".config/muster/backup.key"), filepath.Join(u.dir, "moved.key")
 	must(t, os.Rename(usual, moved))
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	t.Log(u.muster(t, append(strings.Fields(lines[len(lines)-1])[1:], "--yes", "--key", moved)...))

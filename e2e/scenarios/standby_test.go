@@ -5,80 +5,92 @@
 package scenarios
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/muster-project/muster/lab"
 )
 
-// TestStandby loses a site, continues the cluster at another one, and returns it without
+// TestStandby has a drill, loses a site, continues the cluster at another one, and returns it without
 // loss. Each site is one machine.
 func TestStandby(t *testing.T) {
 	roles := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-standby", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: roles, MemoryMiB: 1536}, {Name: "cp-2", Roles: roles, MemoryMiB: 1536, Spare: true},
 	}})
+	u.nameDemo(t)
 	bare := u.states(t, "cp-2")
 	second := u.secondSite(t)
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")
 	u.kubectl(t, "create", "configmap", "before", "--from-literal=text=1")
 	u.muster(t, "backup", "create")
-	for _, part := range []struct {
-		name string
-		run  func(t *testing.T)
-	}{
-		{"the second site waits", func(t *testing.T) { u.waits(t, second) }},
-		{"the first site is lost", func(t *testing.T) {
-			u.kubectl(t, "create", "configmap", "lost", "--from-literal=text=1")
-			if err := u.lab.Kill(t.Context(), "cp-1"); err != nil {
-				t.Fatal(err)
-			}
-			begin := time.Now()
-			r := u.muster(t, "standby", "failover", "-f", second, "--yes")
-			t.Logf("continued after %s\n%s", time.Since(begin).Round(time.Second), r)
-			u.continued(t, "cp-2", second, "configmap/before")
-			if r := u.run(t, "kubectl", "", "get", "configmap", "lost"); r.code == 0 {
-				t.Error("what was written after the backup is there")
-			}
-			u.muster(t, "status", "-f", second)
-		}},
-		{"the first site takes over again", func(t *testing.T) {
-			if err := u.lab.Start(t.Context(), "cp-1"); err != nil {
-				t.Fatal(err)
-			}
-			u.muster(t, "reset", "--yes")
-			u.muster(t, "kubeconfig", "-f", second)
-			u.kubectl(t, "create", "configmap", "after", "--from-literal=text=1")
-			u.edit(t, "hosts:", fmt.Sprintf("standby: {primary: %s}\nhosts:", second))
-			u.muster(t, "backup", "create", "-f", second) // the timer creates the first one after ten minutes
-			t.Log(u.muster(t, "standby", "setup"))
-			// Written after the newest backup that the first site has.
-			u.kubectl(t, "create", "configmap", "last", "--from-literal=text=1")
-			t.Log(u.muster(t, "standby", "switchover", "--yes"))
-			u.continued(t, "cp-1", u.inventory, "configmap/before", "configmap/after", "configmap/last")
-			if left := u.on(t, "cp-2", "systemctl is-active etcd kubelet kube-apiserver containerd | sort -u; ls /sys/fs/cgroup/kubepods.slice 2>/dev/null | grep -c '^kubepods' || true"); left != "inactive\n0" {
-				t.Errorf("at the other site there is %q", left)
-			}
-			if r := u.run(t, "muster", "", "apply", "-f", second); r.code == 0 || !strings.Contains(r.stderr, "--start-stopped") {
-				t.Errorf("want a refusal to start the site that was stopped: %s", r)
-			}
-		}},
-		{"the second site is as before", func(t *testing.T) {
-			u.muster(t, "reset", "-f", second, "--yes")
-			if diff := difference(bare["cp-2"], u.on(t, "cp-2", state)); diff != "" {
-				t.Errorf("cp-2 is not as it was:\n%s", diff)
-			}
-		}},
-	} {
-		if !t.Run(part.name, part.run) {
-			t.FailNow()
-		}
+	u.follow(t, "second-site.md", "Set it up", func(r *runbook) {
+		r.do("muster check -f standby.yaml")
+		r.do("muster standby setup -f standby.yaml")
+		r.do("muster standby status -f standby.yaml")
+	})
+	stage(t, "the second site waits", func(t *testing.T) { u.waits(t, second) })
+	u.follow(t, "second-site.md", "A drill", drill)
+	u.follow(t, "second-site.md", "The first site is lost", func(r *runbook) { failOver(r, second) })
+	u.follow(t, "second-site.md", "The way back", func(r *runbook) { switchBack(r, second, bare["cp-2"]) })
+}
+
+func drill(r *runbook) {
+	const node = "jsonpath={.items[*].metadata.name}"
+	r.do("muster standby failover -f standby.yaml --force --yes")
+	r.do("muster kubeconfig -f standby.yaml --context drill")
+	copied := r.kubectl(r.t, "--context", "drill", "get", "nodes", "-o", node)
+	if live := r.kubectl(r.t, "get", "nodes", "-o", node); live != "cp-1" || copied != "cp-2" {
+		r.t.Errorf("the live cluster has the nodes %q, and the drill's has %q", live, copied)
 	}
+	r.verdict("muster status -f standby.yaml", "is healthy")
+	r.do("muster reset -f standby.yaml --yes")
+	r.do("muster kubeconfig")
+	r.allReady(r.t, "cp-1")
+	r.do("muster standby setup -f standby.yaml")
+	r.do("muster standby status -f standby.yaml")
+}
+
+func failOver(r *runbook, second string) {
+	r.kubectl(r.t, "create", "configmap", "lost", "--from-literal=text=1")
+	must(r.t, r.lab.Kill(r.t.Context(), "cp-1"))
+	r.do("muster standby failover -f standby.yaml --yes")
+	r.continued(r.t, "cp-2", second, "configmap/before")
+	if found := r.kubectl(r.t, "get", "configmap", "lost", "--ignore-not-found"); found != "" {
+		r.t.Errorf("an object from after the backup exists: %s", found)
+	}
+	r.verdict("muster status -f standby.yaml", "is healthy")
+}
+
+// switchBack returns the cluster to the first site. bare is the state of the second site's machine before the setup.
+func switchBack(r *runbook, second, bare string) {
+	const running = "systemctl is-active etcd kubelet kube-apiserver containerd | sort -u; ls /sys/fs/cgroup/kubepods.slice 2>/dev/null | grep -c '^kubepods' || true"
+	must(r.t, r.lab.Start(r.t.Context(), "cp-1"))
+	r.do("muster reset -f muster.yaml --yes")
+	r.do("muster kubeconfig -f standby.yaml")
+	r.kubectl(r.t, "create", "configmap", "after", "--from-literal=text=1")
+	r.edit(r.t, "hosts:", "standby: {primary: standby.yaml}\nhosts:")
+	r.do("muster apply -f standby.yaml")
+	r.do("muster standby setup -f muster.yaml")
+	r.kubectl(r.t, "create", "configmap", "last", "--from-literal=text=1") // after the newest backup that the first site has
+	r.do("muster standby switchover -f muster.yaml --yes")
+	r.continued(r.t, "cp-1", r.inventory, "configmap/before", "configmap/after", "configmap/last")
+	if left := r.on(r.t, "cp-2", running); left != "inactive\n0" {
+		r.t.Errorf("at the other site there is %q", left)
+	}
+	r.refused(r.t, "--start-stopped", "apply", "-f", second)
+	r.do("muster reset -f standby.yaml --yes")
+	if diff := difference(bare, r.on(r.t, "cp-2", state)); diff != "" {
+		r.t.Errorf("cp-2 is not as it was:\n%s", diff)
+	}
+	r.do("muster kubeconfig -f muster.yaml")
+	r.do("muster standby setup -f standby.yaml")
+	r.edit(r.t, "standby: {primary: standby.yaml}\n", "")
+	r.healthy("")
+	r.do("muster standby status -f standby.yaml")
 }
 
 // secondSite writes an inventory with the lab's spare machine, and returns its path.
@@ -97,11 +109,10 @@ func (u *user) secondSite(t *testing.T) string {
 	return path
 }
 
-// waits sets the second site up, twice, and restores the backup there for a test. While the
+// waits sets the second site up again, and restores the backup there for a test. While the
 // first site serves, it does not take over.
 func (u *user) waits(t *testing.T, second string) {
 	t.Helper()
-	t.Log(u.muster(t, "standby", "setup", "-f", second))
 	if again := u.muster(t, "standby", "setup", "-f", second); !strings.Contains(again.stdout, "nothing written") {
 		t.Errorf("the second setup changed something: %s", again)
 	}

@@ -7,6 +7,7 @@ package scenarios
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -22,6 +23,7 @@ import (
 //verify:uses bundle/modules/kubernetes-1.36
 func TestUpgradeFaults(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-faults", Machines: lab.Standard(1, 2, 0, 2048)})
+	u.nameDemo(t)
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version
 	u.build(t, before)
 	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
@@ -59,7 +61,11 @@ func TestUpgradeFaults(t *testing.T) {
 		}},
 		{"muster is killed", func(t *testing.T) { // the inventory has the new version still
 			t.Log(u.runUntil(t, planeDone, func(p *os.Process) { _ = p.Kill() }, "muster", "apply"))
-			t.Log(u.muster(t, "apply"))
+			u.follow(t, "upgrade.md", "If an upgrade stops", func(r *runbook) {
+				r.shows("muster status", before)
+				r.do("muster apply")
+				r.do("kubectl get nodes")
+			})
 			u.kubelets(t, map[string]string{"cp-1": after, "w-1": after, "w-2": after})
 		}},
 		{"a node loses power", func(t *testing.T) {
@@ -83,7 +89,7 @@ func TestUpgradeFaults(t *testing.T) {
 	u.muster(t, "apply") // control planes have a copy of the inventory
 	u.applyNothing(t, "cp-1", "w-1", "w-2")
 	u.runsAgain(t, time.Minute)
-	t.Run("an accepted version stays", func(t *testing.T) { u.accepted(t, before, after) })
+	u.follow(t, "upgrade.md", "After the upgrade was accepted", func(r *runbook) { restoreAccepted(r, before, after) })
 }
 
 // TestUpgradeInterrupted is TestUpgradeFaults for three control planes, whose API servers have
@@ -168,15 +174,15 @@ func (u *user) removeFault(t *testing.T, machine, program string) {
 	u.on(t, machine, "rm -r /etc/systemd/system/"+program+".service.d; systemctl daemon-reload")
 }
 
-// accepted upgrades the cluster and accepts the version. Neither a rollback nor the former version in
+// restoreAccepted upgrades the cluster and accepts the version. Neither a rollback nor the former version in
 // the inventory is possible then, and trying has no effect. The commands that the refusal prints return.
-func (u *user) accepted(t *testing.T, before, after string) {
+func restoreAccepted(book *runbook, before, after string) {
+	u, t := book.user, book.t
 	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
 	u.muster(t, "apply")
 	u.muster(t, "apply", "--accept-upgrade")
-	refusal := u.run(t, "muster", "", "rollback", "--yes")
-	name := regexp.MustCompile(`muster backup download (\S+)`).FindStringSubmatch(refusal.stderr)
-	if t.Log(refusal); refusal.code != 1 || name == nil {
+	name := regexp.MustCompile(`muster\s+backup\s+download\s+([\w.-]*\w)`).FindStringSubmatch(book.ends(1, "muster rollback"))
+	if name == nil {
 		t.Fatal("want a refusal that names a backup")
 	}
 	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
@@ -185,11 +191,12 @@ func (u *user) accepted(t *testing.T, before, after string) {
 	}
 	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
 	u.applyNothing(t, "cp-1", "w-1", "w-2")
-	u.muster(t, "backup", "download", name[1], "--to", u.dir)
+	book.do("muster backup download NAME", "NAME", name[1])
 	u.edit(t, "kubernetes: "+after, "kubernetes: "+before)
-	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	book.do("muster restore FILE --yes", "FILE", filepath.Base(u.backupFile(t)))
 	u.kubelets(t, map[string]string{"cp-1": before, "w-1": before, "w-2": before})
-	u.runsAgain(t, time.Minute)
+	book.do("kubectl get nodes")
+	book.healthy("")
 }
 
 // awaitKubelet waits until a machine that has started serves as a node. Until its kubelet reports,
