@@ -34,9 +34,12 @@ func Disruption(s State, p plan.Plan) string {
 	unrepaired := func(host string) bool {
 		return !slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.About() == host })
 	}
+	empty := slices.IndexFunc(down, func(host string) bool { return unrepaired(host) && s.Facts[host].Cluster == "" })
 	switch {
 	case len(away) > 0:
 		return fmt.Sprintf("%s: start %s first", text, strings.Join(away, " and "))
+	case empty >= 0:
+		return fmt.Sprintf("%s: run `muster replace %s` next", text, down[empty])
 	case slices.ContainsFunc(down, unrepaired):
 		return fmt.Sprintf("%s: run `muster apply %s` first", text, strings.Join(down, " "))
 	}

@@ -96,6 +96,7 @@ func TestDisruption(t *testing.T) {
 		down    []string // of the lane
 		tasks   []plan.Task
 		away    string // cannot be reached
+		empty   string // has a new disk
 		want    string
 	}{
 		"all serve": {members: members(), tasks: all},
@@ -105,13 +106,16 @@ func TestDisruption(t *testing.T) {
 			want: "etcd has 2 of 3 members and needs 2, and a restart of another one would leave 1: run `muster apply cp-3` first"},
 		"a member cannot be reached": {members: members("cp-3"), down: []string{"cp-3"}, tasks: all[:2], away: "cp-3",
 			want: "etcd has 2 of 3 members and needs 2, and a restart of another one would leave 1: start cp-3 first"},
+		"a control plane has a new disk": {members: members(), down: []string{"cp-3"}, tasks: all[:2], empty: "cp-3",
+			want: "cp-3 is down, and no other control plane is restarted before it serves: run `muster replace cp-3` next"},
 		"only the member that is down is restarted": {members: members("cp-3"), tasks: all[2:]},
 		"only workers are restarted":                {members: members("cp-3"), tasks: []plan.Task{{Host: "w-1", Lane: plan.Workers}}},
 		"an API server is down": {members: members(), down: []string{"cp-2"}, tasks: all,
 			want: "cp-2 is down, and no other control plane is restarted before it serves: this run repairs cp-2 first"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := cluster.State{Members: c.members, Facts: map[string]facts.Facts{"cp-1": {}, "cp-2": {}, "cp-3": {}}}
+			s := cluster.State{Members: c.members, Facts: map[string]facts.Facts{"cp-1": {Cluster: "demo"}, "cp-2": {Cluster: "demo"}, "cp-3": {Cluster: "demo"}}}
+			s.Facts[c.empty] = facts.Facts{}
 			delete(s.Facts, c.away)
 			p := plan.Plan{Tasks: c.tasks, Slots: map[plan.Lane]plan.Slots{plan.ControlPlane: {Max: 1, Down: c.down}}}
 			if got := cluster.Disruption(s, p); got != c.want {

@@ -117,7 +117,7 @@ func (c *Cluster) noteApplied(a *Applied) {
 		c.warn(fmt.Sprintf("%s is not compared with the inventory that was applied last: %s", c.File, a.Problem))
 	}
 	if a.Outdated {
-		c.warn(fmt.Sprintf("%s is outdated: a newer inventory was applied %s", c.File, a.Origin()))
+		c.warn(fmt.Sprintf("%s is outdated, unless you have reverted it on purpose: a newer inventory was applied %s", c.File, a.Origin()))
 	}
 	if len(a.TakesAway()) == 0 {
 		return
