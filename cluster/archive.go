@@ -33,15 +33,15 @@ func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig) error {
 	}
 	// The entry is replaced after the restore, which must not fail then.
 	if _, _, err := kubeconfig.Existing(kube.Path, kube.Context, own); err != nil {
-		return fmt.Errorf("the backup is of another cluster than the one in your kubeconfig, or forged: %w", err)
+		return fmt.Errorf("your kubeconfig does not trust the backup's CA, so the backup is from before a rotation of the CAs, of another cluster, or forged: %w", err)
 	}
 	trusted, err := kubeconfig.Trusted(kube.Path, kube.Context)
 	if err != nil {
 		return err
 	}
 	if len(trusted) == 0 {
-		c.warn(fmt.Sprintf("the author of the backup is not verified, as %s has no cluster %s. Whoever knows the public key can write a backup: "+
-			"use it only if no one else could write where it was kept, or name a kubeconfig of the cluster with --kubeconfig and --context", kube.Path, kube.Context))
+		c.warn(fmt.Sprintf("the author of the backup is not verified, because %s has no cluster %s. Anyone who knows the public key can write a backup, "+
+			"so use this one only if no one else could have replaced it. To verify it, name a kubeconfig of the cluster with --kubeconfig and --context", kube.Path, kube.Context))
 		return nil
 	}
 	// While the CA is replaced, a backup has the keys of both, and a kubeconfig may trust either.

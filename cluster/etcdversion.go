@@ -158,20 +158,20 @@ func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
 	change, err := c.etcdUpgrade(s)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("etcd %s does not become %s yet, as %v: run `muster apply` again when all members serve and backups are set up.", from, s.Etcd.Bundle, err)
+		return fmt.Sprintf("etcd is not upgraded from %s to %s yet, because %v. Run `muster apply` again when all members are healthy and backups are set up.", from, s.Etcd.Bundle, err)
 	case len(change.Members) == 0:
 		return ""
 	case len(older) == 0:
-		return fmt.Sprintf("The members of etcd convert their data to version %s, in a run of its own. All other changes follow in a second run.", query.MinorOf(s.Etcd.Bundle))
+		return fmt.Sprintf("The etcd members first convert their data to version %s. All other changes follow in a second run.", query.MinorOf(s.Etcd.Bundle))
 	}
-	what := "the member of " + change.Members[0]
+	text := fmt.Sprintf("etcd is upgraded from %s to %s on %s", from, s.Etcd.Bundle, prose.ShortList(change.Members))
 	if len(change.Members) > 1 {
-		what = fmt.Sprintf("the members of %s, one after the other", prose.ShortList(change.Members))
+		text += ", one member at a time"
 	}
 	if change.Backup {
-		what = "with a backup at most an hour old, " + what
+		text += ". muster first creates a backup, unless there is one from the last hour"
 	}
-	return fmt.Sprintf("etcd %s becomes %s, in a run of its own: %s. All other changes follow in a second run.", from, s.Etcd.Bundle, what)
+	return text + ". All other changes follow in a second run."
 }
 
 // etcdFits returns an error unless the members have the bundle's minor version, or can be upgraded to it.

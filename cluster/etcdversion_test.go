@@ -169,12 +169,12 @@ func TestEtcdIsUpgradedBeforeKubernetes(t *testing.T) {
 	s.Inventory.Kubernetes = "1.37.3"
 	s.APIServers = map[string]cluster.APIVersion{"cp-1": {Version: "1.36.8", Emulated: "1.36"}}
 	goal := cluster.Converge{Drain: leave.Drain{Timeout: time.Minute}}
-	const want = "etcd 3.6.16 becomes 3.7.5, in a run of its own: with a backup at most an hour old, the members of cp-1, cp-2, cp-3, one after the other."
+	const want = "etcd is upgraded from 3.6.16 to 3.7.5 on cp-1, cp-2, cp-3, one member at a time. muster first creates a backup, unless there is one from the last hour."
 	if got := s.AnnounceEtcd(s.State, goal); !strings.HasPrefix(got, want) {
 		t.Errorf("got %q", got)
 	}
 	s.stops("cp-2")
-	if got := s.AnnounceEtcd(s.State, goal); !strings.Contains(got, "does not become 3.7.5 yet, as member cp-2 does not serve") {
+	if got := s.AnnounceEtcd(s.State, goal); !strings.Contains(got, "to 3.7.5 yet, because member cp-2 does not serve") {
 		t.Errorf("with a member down: %q", got)
 	}
 	s.Members[0].Version, s.State.Etcd.Installed["cp-1"] = "3.7.5", "3.7.5"

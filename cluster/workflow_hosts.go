@@ -47,7 +47,7 @@ func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
 	c.warnLeftOut(s)
 	r, err := c.planned(ctx, s, g)
 	if ready := slices.DeleteFunc(slices.Clone(g.Hosts), func(name string) bool { return !s.Nodes[name].Ready() }); err == nil && g.Dead && len(ready) > 0 {
-		c.warn("still Ready, and removed only if that ends within two minutes: " + prose.ShortList(ready))
+		c.warn("these nodes are still Ready, and are removed only if they become NotReady within two minutes: " + prose.ShortList(ready))
 	}
 	return r, err
 }

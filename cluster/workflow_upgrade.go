@@ -205,7 +205,7 @@ func (c *Cluster) RollbackEtcd(ctx context.Context, bundle string) (r Result, er
 	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); !r.Done {
 		undo()
 	} else if err == nil {
-		c.note(fmt.Sprintf("All members have etcd %s. Continue with the release of %s: `muster apply` with a later etcd in its bundle upgrades them again.", version, bundle))
+		c.note(fmt.Sprintf("All members have etcd %s. From now on, use the muster release that belongs to the bundle %s. `muster apply` with a newer bundle would upgrade etcd again.", version, bundle))
 	}
 	return r, err
 }

@@ -33,7 +33,7 @@ func (u *user) buildFormerEtcd(t *testing.T) string {
 func (u *user) etcdVersions(t *testing.T, writers []*outage.Writer, former string) {
 	u.undisturbed(t, writers, "rollback", "--etcd", former, "--yes")
 	u.etcdReports(t, `"version": "`+etcd.Unreported+`"`)
-	if r := u.muster(t, "plan"); !strings.Contains(r.stderr, "etcd "+etcd.Unreported+" becomes 3.7.") || !strings.Contains(r.stdout, "etcd-version") {
+	if r := u.muster(t, "plan"); !strings.Contains(r.stderr, "from "+etcd.Unreported+" to 3.7.") || !strings.Contains(r.stdout, "etcd-version") {
 		t.Errorf("the plan has no upgrade of etcd: %s", r)
 	}
 	u.undisturbed(t, writers, "apply")

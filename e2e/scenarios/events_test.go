@@ -71,7 +71,8 @@ func TestEventsWithNewCAs(t *testing.T) {
 		r.healthy("")
 	})
 	u.event(t, "cp-1", "rotated")
-	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	u.refused(t, "from before a rotation of the CAs", "restore", u.backupFile(t), "--yes")
+	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes", "--context", "restored"))
 	u.event(t, "cp-1", "restored")
 	u.events(t, "cp-1", "first restored rotated")
 }

@@ -225,7 +225,7 @@ func rollBackEtcd(r *runbook) {
 }
 
 func upgradeEtcd(r *runbook) {
-	contains(r.t, r.ends(0, "muster plan"), "becomes 3.7.")
+	contains(r.t, r.ends(0, "muster plan"), "etcd is upgraded from "+etcd.Unreported)
 	r.do("muster apply")
 	r.shows("muster etcd members", " 3.7.")
 }

@@ -86,11 +86,11 @@ func explainRotation(ctx context.Context, c *session.Session, r cluster.Rotation
 	switch {
 	case len(r.Stages) == 0 && len(r.Left) == 0:
 	case len(r.Left) == 0:
-		c.Say("next: write all other kubeconfigs once more. Those from before this step still trust the former CA, with whose key others can pose as the API server:\n" +
+		c.Say("next: write all other kubeconfigs once more. They still trust the former CA, and anyone with its key could pose as the API server:\n" +
 			"  muster kubeconfig --user NAME --group GROUP\n" +
-			"and restart pods that use the API and run since before the rotation, as `muster help rotate-ca` explains")
+			"Then restart the pods that use the API and started before the rotation, as `muster help rotate-ca` explains")
 	case r.Left[0] != cluster.StageDrop:
-		c.Say("next: `muster certs rotate-ca` goes on, and `muster certs rotate-ca --abort` returns")
+		c.Say("next: `muster certs rotate-ca` continues, and `muster certs rotate-ca --abort` returns to the former CAs")
 	default:
 		c.Say("next: write all kubeconfigs again, which then have both CAs:\n" +
 			"  muster kubeconfig                              # yours\n" +
