@@ -20,7 +20,8 @@ import (
 
 // installScript adds a key to the user's authorized_keys, unless it is there, with the
 // modes that sshd requires (StrictModes). Its input has the options and the key on the
-// first line, and the comment on the second.
+// first line, and the comment on the second. A loss of power can leave zeros at the end of
+// the file, and sshd ignores a key that follows them on the same line.
 const installScript = `set -eu
 umask 077
 cd
@@ -31,9 +32,10 @@ touch .ssh/authorized_keys
 chmod go-w .
 chmod 700 .ssh
 chmod 600 .ssh/authorized_keys
-if ! grep -q "^$start" .ssh/authorized_keys; then
-	[ -z "$(tail -c 1 .ssh/authorized_keys)" ] || echo >> .ssh/authorized_keys
+if ! grep -aq "^$start" .ssh/authorized_keys; then
+	[ -z "$(tail -c 1 .ssh/authorized_keys | tr '\0' 0)" ] || echo >> .ssh/authorized_keys
 	printf '%s\n' "$start $comment" >> .ssh/authorized_keys
+	sync .ssh/authorized_keys .ssh
 fi
 if command -v restorecon > /dev/null; then restorecon -R .ssh || true; fi
 `
@@ -63,7 +65,7 @@ func InstallKey(ctx context.Context, host inventory.Host, o Options, password, l
 func (c *Conn) authorize(ctx context.Context, options, line string) error {
 	words := strings.Fields(line)
 	if len(words) < 2 {
-		return fmt.Errorf("authorize a key on %s: %q is no public key", c.Address(), line)
+		return fmt.Errorf("authorize a key on %s: %q is not a public key", c.Address(), line)
 	}
 	in := options + strings.Join(words[:2], " ") + "\n" + strings.Join(words[2:], " ") + "\n"
 	cmd := remote.Cmd{Name: "the installation of the key", Argv: []string{"sh", "-c", installScript}}

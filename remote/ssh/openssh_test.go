@@ -317,7 +317,7 @@ func TestCancelledCommandsEnd(t *testing.T) {
 	t.Error("the command goes on")
 }
 
-// TestInstallKey has machines that know only a password.
+// TestInstallKey has machines that know only a password. One file ends with zeros, as after a loss of power.
 func TestInstallKey(t *testing.T) {
 	for _, pam := range []string{"yes", "no"} {
 		t.Run("PAM="+pam, func(t *testing.T) {
@@ -327,7 +327,7 @@ user ops 2001 /usr/bin/fish
 rm -r /run/root/.ssh /home/ops/.ssh/authorized_keys
 chmod 777 /home/ops
 printf 'root:top s3cret\nops:top s3cret\n' | chpasswd
-printf 'ssh-rsa AAAA other' > /home/ops/.ssh/authorized_keys
+printf 'ssh-rsa AAAA other\0\0' > /home/ops/.ssh/authorized_keys
 chown ops /home/ops/.ssh/authorized_keys
 `, "PermitRootLogin yes\nUsePAM "+pam+"\n")
 			for user, home := range map[string]string{"root": "/run/root", "ops": "/home/ops"} {
