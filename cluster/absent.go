@@ -60,8 +60,8 @@ func (s State) refuseEmptyControlPlanes(c *Cluster) error {
 	if len(left) == 0 {
 		return nil
 	}
-	return &RefusedError{"cluster " + c.Inventory.Cluster, fmt.Sprintf("is still on %s, and no control plane has its keys: mount their disks if these are missing, "+
-		"or continue it from a backup by `muster restore FILE`; for a new, empty cluster run `muster reset` first", prose.ShortList(left))}
+	return &RefusedError{"cluster " + c.Inventory.Cluster, fmt.Sprintf("is still on %s, and no control plane has its keys: if their disks are only unmounted, mount them, "+
+		"or restore the cluster with `muster restore FILE`; for a new, empty cluster run `muster reset` first", prose.ShortList(left))}
 }
 
 // serves reports whether a host has an API server or a member of etcd.

@@ -46,7 +46,7 @@ func TestWithoutControlPlanes(t *testing.T) {
 		"apply without a quorum":       {size: 3, dead: "cp-2 cp-3", goal: all, err: "etcd: 3 voting members, 2 do not answer, and 2 are needed for a quorum; start cp-2 or cp-3 first"},
 		"join without a quorum":        {size: 3, hosts: append(stacked(3, 1), "w-9 worker"), dead: "cp-2 cp-3", goal: join("w-9"), err: "etcd: 3 voting members, 2 do not answer"},
 		"apply without any":            {size: 1, dead: "cp-1", goal: all, err: "cp-1: "},
-		"two more members":             {size: 3, hosts: grown, dead: "cp-3", goal: join("cp-4", "cp-5"), err: "etcd: 3 voting members, 1 does not answer: with cp-4, 3 of 4 would have to answer; start cp-3 first, or remove it for good by `muster remove --dead cp-3`"},
+		"two more members":             {size: 3, hosts: grown, dead: "cp-3", goal: join("cp-4", "cp-5"), err: "etcd: 3 voting members, 1 does not answer: with cp-4, 3 of 4 would have to answer; start cp-3 first, or remove it for good with `muster remove --dead cp-3`"},
 		"a worker beside new members":  {size: 3, hosts: grown, dead: "cp-3", goal: join("w-9")},
 		"a dead member without a line": {size: 3, hosts: []string{"cp-1 control-plane,etcd", "cp-2 control-plane,etcd", "cp-4 control-plane,etcd"}, dead: "cp-3", goal: all, unasked: true, err: "etcd: 3 voting members, 1 does not answer: with cp-4"},
 	} {

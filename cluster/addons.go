@@ -43,7 +43,7 @@ func (s State) requireAddonsCanStart(inv inventory.Inventory) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("no pod of an add-on starts until you have installed %s: run `muster init` without `addons` and `loadBalancer`, install it, and add them by `muster apply`", missing)
+	return fmt.Errorf("no pod of an add-on starts until you have installed %s: run `muster init` without `addons` and `loadBalancer`, install the network, then add those keys and run `muster apply`", missing)
 }
 
 // AddonVolumes returns the directories of the volumes that add-ons have from local-path, by node.

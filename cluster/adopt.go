@@ -146,7 +146,7 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, &UnfitError{findings}
 	}
 	if s.Kubeadm == nil && s.refuseDuringAdoption() == nil {
-		return plan.Plan{}, errors.New("no control plane of the inventory is one of kubeadm's: `muster join` adds hosts to a cluster of muster's")
+		return plan.Plan{}, errors.New("no control plane of the inventory is one of kubeadm's: to add hosts to a cluster that muster manages, use `muster join`")
 	}
 	return adopt.Adoption{Drained: g.drained(c, s), Drain: g.Drain, Unsettled: g.unsettled(c, s)}.Plan(g.phases(c, s))
 }
@@ -154,14 +154,14 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 // Announce returns paragraphs about what the adoption does and interrupts.
 func (g Adopt) Announce(c *Cluster, s State) []string {
 	if s.refuseDuringAdoption() != nil {
-		return []string{"The adoption from kubeadm continues where it has stopped."}
+		return []string{"The adoption from kubeadm resumes where it stopped."}
 	}
 	pods := "Running pods continue."
 	if drained := g.drained(c, s); len(drained) > 0 {
 		pods = fmt.Sprintf("Running pods continue, except on %s, where they are drained.", prose.ShortList(drained))
 	}
 	control := c.ControlPlanes()
-	api := "Clients of a server that ends use the others; those outside of the cluster need a load balancer for that."
+	api := "While one API server restarts, its clients use the others. Clients outside the cluster need a load balancer for that."
 	if len(control) == 1 {
 		api = "With one control plane the API does not answer while they start, usually for 5 to 20 seconds. Pods and Services keep working."
 	}

@@ -34,7 +34,7 @@ func (c *Cluster) chooseBackupKey(s State, create bool) error {
 	var created bool
 	c.BackupKey, created, err = backup.OperatorKey(path, create)
 	if created {
-		c.emit(EventKeyCreated, "backups of the cluster are encrypted for a new key in "+path+": keep a copy of it elsewhere, as they cannot be opened without it")
+		c.emit(EventKeyCreated, "backups of the cluster are encrypted for a new key in "+path+": keep a copy of the key elsewhere, because the backups cannot be opened without it")
 	}
 	return err
 }

@@ -23,9 +23,9 @@ func Disruption(s State, p plan.Plan) string {
 		return ""
 	}
 	who := strings.Join(down, " and ")
-	text := who + " is down, and no other control plane is restarted before it serves"
+	text := who + " is down, and no other control plane is restarted until it is back"
 	if len(down) > 1 {
-		text = who + " are down, and no other control plane is restarted before they serve"
+		text = who + " are down, and no other control plane is restarted until they are back"
 	}
 	if len(silent) > 0 {
 		text = fmt.Sprintf("etcd has %d of %d members and needs %d, and a restart of another one would leave %d", up, all, all/2+1, max(up-1, 0))

@@ -130,7 +130,7 @@ func (d *Drift) addUnanswered(c *Cluster, s State) {
 	case s.Members == nil:
 		reason = "etcd has not listed its members"
 	case s.NoRevocations != nil:
-		reason = fmt.Sprintf("whose certificates are refused is not known: %v", s.NoRevocations)
+		reason = fmt.Sprintf("the list of revoked certificates cannot be read: %v", s.NoRevocations)
 	default:
 		return
 	}

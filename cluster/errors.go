@@ -137,7 +137,7 @@ type InUseError struct{ By map[string]string } // what runs there, by host
 func (e *InUseError) Error() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(e.By)) {
-		all = append(all, fmt.Sprintf("%s: nothing is put aside while another cluster or runtime runs there, or starts at boot (%s): end it first", name, e.By[name]))
+		all = append(all, fmt.Sprintf("%s: no data is moved aside while another cluster or runtime runs there, or starts at boot (%s): stop and disable it first", name, e.By[name]))
 	}
 	return strings.Join(all, "\n")
 }

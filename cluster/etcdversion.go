@@ -182,13 +182,13 @@ func (s State) etcdFits() error {
 	older, _, newer := s.etcdVersions()
 	if len(newer) > 0 {
 		return &RefusedError{"the cluster", fmt.Sprintf("has etcd %s, whose data the bundle's etcd %s cannot read: use a bundle with etcd %s, "+
-			"or return to the older version first, by `muster rollback --etcd BUNDLE`", query.Latest(newer), s.Etcd.Bundle, query.MinorOf(query.Latest(newer)))}
+			"or return to the older version first with `muster rollback --etcd BUNDLE`", query.Latest(newer), s.Etcd.Bundle, query.MinorOf(query.Latest(newer)))}
 	}
 	oldest := etcd.OldestUpgradable(query.MinorOf(s.Etcd.Bundle))
 	for _, v := range older {
 		if query.Later(oldest, v) {
-			return &RefusedError{"etcd " + v, fmt.Sprintf("cannot become %s at once, as only %s or a later patch release can: "+
-				"run `muster apply` with the releases of muster in between first, one for each minor version of etcd", s.Etcd.Bundle, oldest)}
+			return &RefusedError{"etcd " + v, fmt.Sprintf("cannot be upgraded to %s directly, which requires %s or a later patch release: "+
+				"first run `muster apply` with the intermediate releases of muster, one for each minor version of etcd", s.Etcd.Bundle, oldest)}
 		}
 	}
 	return nil
@@ -248,11 +248,11 @@ func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 	to, what := query.MinorOf(s.Etcd.Bundle), "the return to etcd "+s.Etcd.Bundle
 	older, same, newer := s.etcdVersions()
 	if has := query.Latest(slices.Concat(older, same, newer)); len(older) > 0 {
-		return plan.Plan{}, &RefusedError{"the cluster", fmt.Sprintf("has etcd %s, and %s is no earlier version: `muster apply` upgrades it", older[0], s.Etcd.Bundle)}
+		return plan.Plan{}, &RefusedError{"the cluster", fmt.Sprintf("has etcd %s, and %s is not an earlier version: `muster apply` upgrades it", older[0], s.Etcd.Bundle)}
 	} else if has == "" {
-		return plan.Plan{}, &RefusedError{"the version of etcd", "is not known, in the bundle or on the hosts: check them by `muster bundle verify` and `muster status`"}
+		return plan.Plan{}, &RefusedError{"the version of etcd", "is not known, in the bundle or on the hosts: check them with `muster bundle verify` and `muster status`"}
 	} else if len(newer) > 0 && etcd.MinorBefore(has) != to {
-		return plan.Plan{}, &RefusedError{"etcd " + has, fmt.Sprintf("cannot return to %s at once: name a bundle with etcd %s first", s.Etcd.Bundle, etcd.MinorBefore(has))}
+		return plan.Plan{}, &RefusedError{"etcd " + has, fmt.Sprintf("cannot return to %s directly: name a bundle with etcd %s first", s.Etcd.Bundle, etcd.MinorBefore(has))}
 	}
 	change, err := s.etcdChange(c.Inventory)
 	if err != nil {

@@ -121,8 +121,8 @@ func TestVersionsOfEtcd(t *testing.T) {
 		"upgrade without a host":     {bundle: current, has: []string{current, old}, change: dies, goal: up, refused: "cp-3 cannot be reached"},
 		"only the data are old":      {bundle: current, has: []string{current}, change: func(s *sim) { s.Members[1].StorageVersion = "3.6.0" }, goal: up, steps: "cp-1; cp-2; cp-3; complete-upgrade"},
 		"a downgrade is cancelled":   {bundle: current, has: []string{current}, change: func(s *sim) { s.Members[0].Downgrading = true }, goal: apply, steps: "cp-1 & cp-2 & cp-3", first: true},
-		"an old patch":               {bundle: current, has: []string{"3.6.10"}, goal: apply, refused: "only 3.6.11 or a later patch release can"},
-		"two minors":                 {bundle: "3.8.0", has: []string{old}, goal: apply, refused: "only 3.7.0 or a later"},
+		"an old patch":               {bundle: current, has: []string{"3.6.10"}, goal: apply, refused: "requires 3.6.11 or a later patch release"},
+		"two minors":                 {bundle: "3.8.0", has: []string{old}, goal: apply, refused: "requires 3.7.0 or a later"},
 
 		"an old bundle":                 {bundle: old, has: []string{current}, goal: apply, refused: "`muster rollback --etcd BUNDLE`"},
 		"an old bundle, no member runs": {bundle: old, has: []string{current}, change: silent, goal: apply, refused: "cannot read"},
@@ -140,7 +140,7 @@ func TestVersionsOfEtcd(t *testing.T) {
 		"downgrade with a member down": {bundle: old, has: []string{current}, change: stops, goal: down, refused: "cp-2 does not serve"},
 		"downgrade without a host":     {bundle: old, has: []string{current}, change: dies, goal: down, refused: "needs all members"},
 		"downgrade by two minors":      {bundle: old, has: []string{"3.8.0"}, goal: down, refused: "name a bundle with etcd 3.7 first"},
-		"downgrade to a later version": {bundle: current, has: []string{old}, goal: down, refused: "is no earlier version"},
+		"downgrade to a later version": {bundle: current, has: []string{old}, goal: down, refused: "is not an earlier version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withEtcd(t, c.bundle, c.has...)

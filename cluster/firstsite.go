@@ -146,8 +146,8 @@ func (c *Cluster) backsUp(s State) error {
 	if s.isStopped() || membership.Tolerates(c.members(s)) >= 0 {
 		return nil
 	}
-	return &QuorumError{Reason: "too few members run for a last backup, so what was written after the newest one would be lost: " +
-		"`muster apply` with the file of the first site starts them, or names what is in the way. " +
+	return &QuorumError{Reason: "too few etcd members are running to create a final backup, so all writes since the newest backup would be lost: " +
+		"`muster apply` with the first site's inventory starts them, or reports why it cannot. " +
 		"If that site cannot be repaired, turn its machines off and run `muster standby failover`, which says how old the newest backup is"}
 }
 
@@ -172,7 +172,7 @@ func CanFetch(all []Copies, sources []string) error {
 		}
 		reasons = append(reasons, c.Host+": "+strings.Join(problems, "; "))
 	}
-	return fmt.Errorf("the second site could not fetch the last backup: %s. `muster standby setup` lets it log in to control planes that are new", strings.Join(reasons, "; "))
+	return fmt.Errorf("the second site could not fetch the last backup: %s. `muster standby setup` gives it access to new control planes", strings.Join(reasons, "; "))
 }
 
 // HasCopy returns an error unless a control plane of the second site has a backup.
@@ -190,6 +190,6 @@ func HasCopy(all []Copies, b Backup) error {
 		}
 		reasons = append(reasons, c.Problems(time.Now())...)
 	}
-	return &pool.HostError{Host: b.On, Err: fmt.Errorf("no host of the second site has fetched %s: %s; `journalctl -u %s` there has more",
+	return &pool.HostError{Host: b.On, Err: fmt.Errorf("no host of the second site has fetched %s: %s; see `journalctl -u %s` there",
 		b.Backup.Name, strings.Join(reasons, "; "), templates.StandbyService)}
 }

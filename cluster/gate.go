@@ -36,7 +36,7 @@ var gatedGoals = map[string]string{
 	nameOf[UpgradeEtcd](): keptOther,
 	nameOf[RotateCA]():    keptOther,
 	nameOf[RotateKeys]():  keptOther,
-	nameOf[Rolling]():     "muster cannot take a command or a reboot back: `muster status` shows what to repair on that host",
+	nameOf[Rolling]():     "muster cannot undo a command or a reboot: `muster status` shows what to repair on that host",
 }
 
 // runGated runs a plan and records its end. If its goal has a gate, the hosts have to pass that.

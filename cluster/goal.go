@@ -139,11 +139,11 @@ func (g Converge) validate(inv inventory.Inventory) error {
 	errs := listed(inv, g.Hosts)
 	for _, name := range g.DeleteData {
 		if name == catalogue.LocalPath {
-			errs = append(errs, errors.New("the volumes of local-path belong to their claims: delete these with `kubectl delete pvc` while the add-on is switched on"))
+			errs = append(errs, errors.New("local-path volumes are deleted with their claims: run `kubectl delete pvc` while the add-on is enabled"))
 		} else if _, on := inv.Addon(name); on {
-			errs = append(errs, fmt.Errorf("the data of add-on %s is not deleted while it is switched on: run `muster addons disable %s` first", name, name))
+			errs = append(errs, fmt.Errorf("the data of add-on %s is not deleted while the add-on is enabled: run `muster addons disable %s` first", name, name))
 		} else if _, ok := catalogue.Find(name); !ok {
-			errs = append(errs, fmt.Errorf("no add-on has the name %q: there are %s", name, strings.Join(catalogue.Names(), ", ")))
+			errs = append(errs, fmt.Errorf("unknown add-on %q: choose from %s", name, strings.Join(catalogue.Names(), ", ")))
 		}
 	}
 	return errors.Join(errs...)

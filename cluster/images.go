@@ -79,7 +79,7 @@ func (c *Cluster) publisher(ctx context.Context) (*tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(login.CA) {
-		return nil, errors.New("the control plane has returned no CA")
+		return nil, errors.New("the control plane returned no CA")
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
 }

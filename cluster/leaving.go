@@ -41,14 +41,14 @@ func (g Remove) validate(inv inventory.Inventory) error {
 	var errs []error
 	if !g.Dead {
 		for _, err := range listed(inv, g.Hosts) {
-			errs = append(errs, fmt.Errorf("%w (muster reaches a host by its line there; `muster remove --dead` removes a machine that will never answer)", err))
+			errs = append(errs, fmt.Errorf("%w (muster needs the host's entry to connect to it; `muster remove --dead` removes a machine that is gone for good)", err))
 		}
 	}
 	return errors.Join(append(errs, indispensable(inv, g.Hosts, joinFirst))...)
 }
 
 // joinFirst is what comes before the last host with a role can leave.
-const joinFirst = "join another one first, or end the cluster with `muster reset`"
+const joinFirst = "join another one first, or delete the cluster with `muster reset`"
 
 // indispensable returns an error if no control plane or no member of etcd would be left.
 func indispensable(inv inventory.Inventory, gone []string, next string) error {
@@ -163,7 +163,7 @@ func (g Replace) validate(inv inventory.Inventory) error {
 }
 
 // initFirst is what comes before the only host with a role can be replaced.
-const initFirst = "the new machine has nothing to join: `muster restore BACKUP` makes the cluster again from a backup"
+const initFirst = "the new machine has nothing to join: `muster restore BACKUP` recreates the cluster from a backup"
 
 func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := []string{g.Host}
@@ -176,7 +176,7 @@ func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 			return Converge{Hosts: hosts, Ignore: g.Ignore}.plan(c, s)
 		}
 		return plan.Plan{}, &RefusedError{g.Host, fmt.Sprintf("is part of cluster %s already: if it is the new machine, `muster join %[2]s` completes it;"+
-			" if it is still the old one, `muster apply %[2]s` repairs it, and `muster remove %[2]s` comes before a new machine", c.Inventory.Cluster, g.Host)}
+			" if it is still the old one, repair it with `muster apply %[2]s`, or run `muster remove %[2]s` before you replace it", c.Inventory.Cluster, g.Host)}
 	}
 	gone := c.leaving(s, hosts, true)
 	gone[0].Replaced = true

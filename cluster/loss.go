@@ -74,7 +74,7 @@ func (s State) lostWith(hosts []string, volumes bool) []plan.Loss {
 	if len(hosts) == 0 {
 		return nil
 	}
-	all := append(loss(plan.LossNodes, "the Node objects of "+prose.ShortList(hosts)+", with labels that were set by hand", hosts...), s.backupsOn(hosts)...)
+	all := append(loss(plan.LossNodes, "the Node objects of "+prose.ShortList(hosts)+", including labels that were set by hand", hosts...), s.backupsOn(hosts)...)
 	if volumes {
 		all = append(all, s.VolumesOn(hosts)...)
 	}

@@ -147,7 +147,7 @@ func (c *Cluster) openBundle(need Need) (err error) {
 	if b = c.finder().Own(); b == nil {
 		return c.retired
 	}
-	c.use(b.WithoutKubernetes(), fmt.Sprintf("Kubernetes %s is no longer supported, and has no bundle: muster-node is that of %s.", c.Inventory.Kubernetes, b.Dir()))
+	c.use(b.WithoutKubernetes(), fmt.Sprintf("Kubernetes %s is no longer supported, and has no bundle: muster-node is taken from the bundle for %s.", c.Inventory.Kubernetes, b.Dir()))
 	return nil
 }
 

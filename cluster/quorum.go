@@ -58,7 +58,7 @@ func (c *Cluster) admitted(s State, hosts []string) error {
 	if _, err := membership.Next(members, wanted); err != nil {
 		reason := err.Error()
 		if membership.Tolerates(members) >= 0 {
-			reason += fmt.Sprintf(", or remove it for good by `muster remove --dead %s`", strings.Join(silent, " "))
+			reason += fmt.Sprintf(", or remove it for good with `muster remove --dead %s`", strings.Join(silent, " "))
 		}
 		return &QuorumError{reason, s.Unreachable(silent...)}
 	}
@@ -146,11 +146,11 @@ func (c *Cluster) WhileOff(s State, host string) (string, error) {
 	more := membership.Tolerates(members)
 	switch {
 	case more > 0:
-		return fmt.Sprintf("While %s is off, etcd keeps its quorum, also if it loses %d more of its %d members.", host, more, len(members)), nil
+		return fmt.Sprintf("While %s is off, etcd keeps its quorum, even if it loses %d more of its %d members.", host, more, len(members)), nil
 	case more == 0:
-		return fmt.Sprintf("While %s is off, etcd keeps its quorum, but no other of its %d members may fail.", host, len(members)), nil
+		return fmt.Sprintf("While %s is off, etcd keeps its quorum, but would lose it if another of its %d members failed.", host, len(members)), nil
 	case len(members) < enough:
-		return fmt.Sprintf("While %s is off, etcd has no quorum: pods run on, but the API does not answer.", host), nil
+		return fmt.Sprintf("While %s is off, etcd has no quorum: pods keep running, but the API does not answer.", host), nil
 	}
 	_, _, silent := query.Voters(members)
 	silent = slices.DeleteFunc(silent, func(name string) bool { return name == host })

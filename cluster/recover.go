@@ -24,7 +24,7 @@ func (g Recover) validate(inv inventory.Inventory) error {
 	}
 	members := names(inv.WithRole(inventory.Etcd))
 	if !slices.Contains(members, g.Host) {
-		return &RefusedError{g.Host, "has no member of etcd: name the host whose data are to be used, one of " + strings.Join(members, ", ")}
+		return &RefusedError{g.Host, "is not an etcd member: name the host whose data should be used, one of " + strings.Join(members, ", ")}
 	}
 	return nil
 }
@@ -59,12 +59,12 @@ func (g Recover) needless(c *Cluster, s State) error {
 		return &RefusedError{g.Host, "is not recovered, as etcd has a quorum: `muster replace HOST` restores a host that was lost"}
 	}
 	if !s.Facts[g.Host].Database {
-		return &RefusedError{g.Host, "has no data of etcd: name a host that has, or restore a backup"}
+		return &RefusedError{g.Host, "has no etcd data: name a host that has some, or restore a backup"}
 	}
 	for _, h := range c.Inventory.WithRole(inventory.Etcd) {
 		if h.Name != g.Host && s.Facts[h.Name].Database {
-			return &RefusedError{g.Host, fmt.Sprintf("is not recovered, as %s has data of etcd, too: run `muster apply %[1]s`, "+
-				"or turn that machine off if there is no quorum with it either", h.Name)}
+			return &RefusedError{g.Host, fmt.Sprintf("is not recovered, because %s also has etcd data: run `muster apply %[1]s`, "+
+				"or turn that machine off if that does not restore the quorum", h.Name)}
 		}
 	}
 	return nil

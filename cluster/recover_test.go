@@ -43,11 +43,11 @@ func TestWhenEtcdIsRecovered(t *testing.T) {
 				s.erased("cp-2")
 				s.changeFacts("cp-2", func(f *facts.Facts) { f.Cluster, f.Database = "demo", true })
 			},
-			text: "cp-1 is not recovered, as cp-2 has data of etcd, too: run `muster apply cp-2`",
+			text: "cp-1 is not recovered, because cp-2 also has etcd data: run `muster apply cp-2`",
 		},
-		"its data are lost":     {state: func(s *sim) { s.dies("cp-2", "cp-3"); s.erased("cp-1") }, text: "cp-1 has no data of etcd"},
+		"its data are lost":     {state: func(s *sim) { s.dies("cp-2", "cp-3"); s.erased("cp-1") }, text: "cp-1 has no etcd data"},
 		"it is off":             {state: func(s *sim) { s.dies("cp-1", "cp-2") }, text: "cp-1: "},
-		"it has another role":   {state: func(*sim) {}, host: "w-1", text: "w-1 has no member of etcd: name the host whose data are to be used, one of cp-1, cp-2, cp-3"},
+		"it has another role":   {state: func(*sim) {}, host: "w-1", text: "w-1 is not an etcd member: name the host whose data should be used, one of cp-1, cp-2, cp-3"},
 		"it is not in the file": {state: func(*sim) {}, host: "cp-9", text: "cp-9 is not in the inventory"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -219,7 +219,7 @@ func (s State) moved(inv inventory.Inventory) State {
 func (s State) refuseDuringRestore() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Facts)) {
 		if s.Facts[name].Restoring {
-			return &RefusedError{name, "has the keys of a backup, and not yet its data, as a restore was interrupted: run the same `muster restore` again"}
+			return &RefusedError{name, "has the keys of a backup but not its data, because a restore was interrupted: run the same `muster restore` again"}
 		}
 	}
 	return nil
@@ -243,8 +243,8 @@ func (g Restore) unstopped(c *Cluster, s State) error {
 	if len(others) == 0 {
 		return nil
 	}
-	return &RefusedError{strings.Join(others, ", "), "is part of the control plane that runs, and the inventory does not have it as such: " +
-		"add it, so that it is stopped; a machine that cannot be reached is left out"}
+	return &RefusedError{strings.Join(others, ", "), "is part of the running control plane, but the inventory does not list it in that role: " +
+		"add it, so that muster can stop it; an unreachable machine is left out"}
 }
 
 // WithoutAbsent returns the cluster without the control planes and members of etcd that

@@ -92,7 +92,7 @@ func TestWhenNothingIsRestored(t *testing.T) {
 		}, "w-1 belongs to cluster prod"},
 		"a control plane that joined after the backup": {func(s *sim, _ *cluster.Restore) {
 			s.Members = append(s.Members, etcd.Member{Name: "cp-9", Healthy: true})
-		}, "cp-9 is part of the control plane that runs, and the inventory does not have it as such: add it"},
+		}, "cp-9 is part of the running control plane, but the inventory does not list it in that role: add it"},
 		"no control plane answers": {func(s *sim, _ *cluster.Restore) { s.dies("cp-1") }, "cp-1: "},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -48,12 +48,12 @@ func ExtractInventory(a *backup.Archive, path string, kube Kubeconfig, events fu
 	if err := atomicfile.Write(path, 0o644, text); err != nil { // last: without it, the same command continues
 		return fmt.Errorf("write the inventory of the backup: %w", err)
 	}
-	next := fmt.Sprintf("wrote %s, the inventory of the backup: change what the new machines have, such as addresses, then run the same command again\n", path)
+	next := fmt.Sprintf("wrote %s, the inventory of the backup: set the addresses and logins of the new machines in it, then run the same command again\n", path)
 	if uses := localUses(inv); len(uses) > 0 {
-		next += "read it first, as it uses the following of this computer:\n  " + strings.Join(uses, "\n  ") + "\n"
+		next += "read it first, because it uses these files and variables of this computer:\n  " + strings.Join(uses, "\n  ") + "\n"
 	}
 	if len(inv.Backup.Copies) > 0 {
-		next += "for a drill, remove backup.copies from it: the backups of the drill would be the newest ones there\n"
+		next += "for a drill, remove backup.copies from it: otherwise the drill's backups become the newest ones at those destinations\n"
 	}
 	c.emit(EventAchieved, strings.TrimSpace(next))
 	return nil

@@ -32,7 +32,7 @@ func (s State) revocable() error {
 	if s.NoRevocations == nil {
 		return nil
 	}
-	return fmt.Errorf("ask the API server whose certificates are refused: %w", s.NoRevocations)
+	return fmt.Errorf("read the list of revoked certificates: %w", s.NoRevocations)
 }
 
 // revoked adds to c what its API servers refuse, once the named hosts have joined.

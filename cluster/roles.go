@@ -88,7 +88,7 @@ func (c *Cluster) keepsMembers(s State, rest *Cluster, losing, hosts []string) e
 	}
 	for _, h := range c.withoutMember(c.members(s), hosts) {
 		if s.isLeftOut(h.Name) {
-			return &RefusedError{strings.Join(losing, ", "), fmt.Sprintf("cannot lose a role while %s, which is to have a member of etcd, cannot be reached", h.Name)}
+			return &RefusedError{strings.Join(losing, ", "), fmt.Sprintf("cannot lose a role while the future etcd member %s is unreachable", h.Name)}
 		}
 	}
 	return nil

@@ -51,7 +51,7 @@ func (g Rolling) validate(inv inventory.Inventory) error {
 	switch {
 	case len(errs) == 0:
 	case slices.Contains(g.Hosts, string(RebootIfRequired)):
-		errs = append(errs, fmt.Errorf("the value of --reboot follows an equals sign: --reboot=%s", RebootIfRequired))
+		errs = append(errs, fmt.Errorf("write the value of --reboot after an equals sign: --reboot=%s", RebootIfRequired))
 	case len(g.Command) == 0 && g.Reboot != RebootNever:
 		errs = append(errs, errors.New("words before -- are hosts: write a command after it, as in `muster rolling --reboot -- apt-get -y upgrade`"))
 	}
@@ -213,8 +213,8 @@ func reason(t plan.TaskReport) string {
 		return "the command may still run there, as muster-rolling.service"
 	}
 	for _, r := range []struct{ part, reason string }{
-		{all.RollingDrain, "pods are left on it, and the command has not begun"},
-		{all.RollingEtcd, "etcd cannot do without it now, and the command has not begun"},
+		{all.RollingDrain, "it still has pods, and the command has not started"},
+		{all.RollingEtcd, "etcd needs it for the quorum, and the command has not started"},
 		{all.RollingCommand, "the command has not succeeded"},
 		{all.RollingReboot, "it has not returned from its reboot"},
 		{all.RollingServes, "its services do not work"},

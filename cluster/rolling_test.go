@@ -152,7 +152,7 @@ func TestRolloutOf(t *testing.T) {
 		stopped []cluster.Stopped
 	}{
 		{at: ""},
-		{"cp-1/rolling/drain-w-2", failed, []string{"w-2", "w-3"}, stopped("pods are left on it, and the command has not begun")},
+		{"cp-1/rolling/drain-w-2", failed, []string{"w-2", "w-3"}, stopped("it still has pods, and the command has not started")},
 		{"w-2/rolling/command", failed, []string{"w-2", "w-3"}, stopped("the command has not succeeded")},
 		{"w-2/rolling/command", lost, []string{"w-2", "w-3"}, stopped("the command may still run there, as muster-rolling.service")},
 		{"w-2/rolling/reboot", lost, []string{"w-2", "w-3"}, stopped("it has not returned from its reboot")},

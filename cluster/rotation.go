@@ -52,7 +52,7 @@ func (g RotateCA) validate(inventory.Inventory) error {
 	for _, a := range pki.Algorithms() {
 		names = append(names, string(a))
 	}
-	return fmt.Errorf("%q is no algorithm that all parts of Kubernetes support: choose one of %s", string(g.Algorithm), strings.Join(names, ", "))
+	return fmt.Errorf("not all parts of Kubernetes support the algorithm %q: choose one of %s", string(g.Algorithm), strings.Join(names, ", "))
 }
 
 // Stage is a part of a rotation as people see it.
@@ -186,7 +186,7 @@ func (g RotateCA) created(s State) error {
 	for _, f := range s.Facts {
 		for ca, state := range f.Rotation {
 			if g.Algorithm != "" && state.Algorithm != g.Algorithm {
-				return fmt.Errorf("the new %s CA exists, and its algorithm is %s: complete its rotation, or return by --abort, first", ca, state.Algorithm)
+				return fmt.Errorf("the new %s CA exists, and its algorithm is %s: first complete that rotation, or cancel it with --abort", ca, state.Algorithm)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func (g RotateCA) reached(c *Cluster, s State) error {
 		others = union(others, query.Unlisted(c.Inventory, s.Nodes, s.Members))
 	}
 	if len(others) > 0 {
-		return &RefusedError{strings.Join(others, ", "), "is part of the cluster and would be locked out, as the inventory does not have it as what it is: add it, or remove it with `muster remove`"}
+		return &RefusedError{strings.Join(others, ", "), "is part of the cluster and would be locked out, because the inventory does not list it with its roles: add it, or remove it with `muster remove`"}
 	}
 	if last && s.Nodes == nil {
 		return errors.New("no API server listed the nodes, so it is not known which hosts this step would lock out: `muster status` shows why")
@@ -249,7 +249,7 @@ func (g RotateCA) expired(s State) error {
 	for _, f := range s.Facts {
 		state, replaced := f.Rotation[pki.ServiceAccounts]
 		if until := state.Since.Add(tokenLife); replaced && len(state.Trusted) > 1 && s.Time.Before(until) {
-			return fmt.Errorf("pods have tokens of the other key for service accounts until %s: run the same command again then", until.UTC().Format("15:04 UTC"))
+			return fmt.Errorf("pods may have tokens of the other key for service accounts until %s: run the same command again after that time", until.UTC().Format("15:04 UTC"))
 		}
 	}
 	return nil

@@ -169,7 +169,7 @@ func TestRotationRefuses(t *testing.T) {
 		{"an unlisted worker", cluster.RotateCA{Step: cluster.DropFormer}, func(s *sim) { s.Nodes["w-9"] = node("True") }, "w-9 is part of the cluster and would be locked out"},
 		{"another algorithm", cluster.RotateCA{Step: cluster.TrustBoth, Algorithm: pki.RSA3072}, func(*sim) {}, "its algorithm is ecdsa-p256"},
 		{"no algorithm", cluster.RotateCA{Step: cluster.TrustBoth, Algorithm: "ed25519"}, func(*sim) {}, "choose one of ecdsa-p256, ecdsa-p384, rsa-3072"},
-		{"tokens are valid", cluster.RotateCA{Step: cluster.DropFormer}, func(s *sim) { s.Time = long.Add(time.Minute) }, "pods have tokens of the other key"},
+		{"tokens are valid", cluster.RotateCA{Step: cluster.DropFormer}, func(s *sim) { s.Time = long.Add(time.Minute) }, "pods may have tokens of the other key"},
 		{"service accounts are only now included", cluster.RotateCA{Step: cluster.DropFormer, ServiceAccounts: true}, func(s *sim) {
 			for _, f := range s.Facts {
 				delete(f.Rotation, pki.ServiceAccounts)

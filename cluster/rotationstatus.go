@@ -109,7 +109,7 @@ func (s RotationStatus) String() string {
 	}
 	next := "`muster certs rotate-ca` goes on"
 	if s.Step == DropFormer || s.Step == PresentNew && s.Complete {
-		next = "`muster certs rotate-ca --until drop` goes on, once all people have new kubeconfigs"
+		next = "run `muster certs rotate-ca --until drop` once everyone has a new kubeconfig"
 	}
 	return fmt.Sprintf("The CAs are being replaced. Step %d of %d, %s, is %s: %s; `muster certs rotate-ca --abort` returns to the former CAs.",
 		number, len(stages), s.Step, state, next)

@@ -39,7 +39,7 @@ func TestRotationOf(t *testing.T) {
 		{host("cp-1", "fn", "n", "f"), host("w-1", "fn", "f", ""), "Step 2 of 4, reissue, is not complete on w-1"},
 		{host("cp-1", "fn", "n", "f"), host("w-1", "fn", "n", ""), "Step 2 of 4, reissue, is complete"},
 		{host("cp-1", "fn", "n", "n"), host("cp-2", "fn", "n", "f"), "Step 3 of 4, switch, is not complete on cp-2"},
-		{host("cp-1", "fn", "n", "n"), host("w-1", "fn", "n", ""), "Step 3 of 4, switch, is complete: `muster certs rotate-ca --until drop`"},
+		{host("cp-1", "fn", "n", "n"), host("w-1", "fn", "n", ""), "Step 3 of 4, switch, is complete: run `muster certs rotate-ca --until drop`"},
 		{host("cp-1", "n", "n", "n"), host("w-1", "fn", "n", ""), "Step 4 of 4, drop, is not complete on w-1"},
 		{host("cp-1", "n", "n", "n"), host("w-1", "n", "n", ""), "<nil>"},
 		{host("cp-1", "fn", "f", "f"), cluster.HostCertificates{Host: "w-1", Problem: "no answer"}, "Step 1 of 4, trust, is complete"},

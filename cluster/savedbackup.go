@@ -93,7 +93,7 @@ func (c *Cluster) SaveBackups(ctx context.Context, s State, dir string, keys []a
 		}
 	}
 	if s.Members == nil || membership.Tolerates(s.Members) < 0 {
-		return saved, errors.Join(errors.New("etcd does not serve, so no new backup can be created"), failed)
+		return saved, errors.Join(errors.New("etcd is down, so no new backup can be created"), failed)
 	}
 	created, err := servers.CreateBackup(ctx)
 	if !created.Restorable { // other errors are about copies

@@ -35,10 +35,10 @@ func (g Converge) announceSize(c *Cluster, s State) string {
 		if has.Renew != wants.Renew || has.Report != wants.Report {
 			restart += ", and the kubelets"
 		}
-		text := fmt.Sprintf("The cluster has the settings for up to %d hosts. With %d it gets those for up to %d, which restarts %s; pods keep running.",
+		text := fmt.Sprintf("The cluster has the settings for up to %d hosts. With %d hosts it gets the settings for up to %d, which restarts %s; pods keep running.",
 			has.Hosts, c.Inventory.Planned(), wants.Hosts, restart)
 		if wants.ControlPlaneMiB > has.ControlPlaneMiB && !h.Has(inventory.Worker) {
-			text += fmt.Sprintf(" Control planes reserve up to %d GiB then, and end pods of their own that no longer fit.", wants.ControlPlaneMiB>>10)
+			text += fmt.Sprintf(" Control planes then reserve up to %d GiB, and stop any of their pods that no longer fit.", wants.ControlPlaneMiB>>10)
 		}
 		if len(g.Hosts) > 0 {
 			text += " Run `muster apply` for that afterwards."

@@ -51,8 +51,8 @@ func TestNetworkDoesNotFollowTheSizeOfARunningCluster(t *testing.T) {
 func TestAnotherSizeIsAnnounced(t *testing.T) {
 	for _, c := range []struct{ before, now, want string }{
 		{"size: 51", "size: 200", ""},
-		{"", "size: 51", "The cluster has the settings for up to 50 hosts. With 51 it gets those for up to 200, which restarts the controller managers; pods keep running."},
-		{"size: 201", "", "The cluster has the settings for up to 500 hosts. With 3 it gets those for up to 50, which restarts the control planes, one at a time, and the kubelets; " +
+		{"", "size: 51", "The cluster has the settings for up to 50 hosts. With 51 hosts it gets the settings for up to 200, which restarts the controller managers; pods keep running."},
+		{"size: 201", "", "The cluster has the settings for up to 500 hosts. With 3 hosts it gets the settings for up to 50, which restarts the control planes, one at a time, and the kubelets; " +
 			"pods keep running. To keep the settings, write `size: 500` in the inventory."},
 	} {
 		planner, s := sized(t, c.before, c.now)

@@ -37,14 +37,14 @@ func secondSite(inv inventory.Inventory) error {
 	if inv.Standby.Primary != "" {
 		return nil
 	}
-	return errors.New("the inventory is not that of a second site: name its file with -f, and the first site's file in it, as `standby: {primary: muster.yaml}`")
+	return errors.New("the inventory does not describe a second site: pass the second site's file with -f, and write `standby: {primary: muster.yaml}` in it")
 }
 
 func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
 	for _, name := range c.Names() {
 		if s.Facts[name].Cluster != "" {
-			return p, &RefusedError{name, fmt.Sprintf("is part of cluster %s, which runs at this site: `muster reset` ends it here", c.Inventory.Cluster)}
+			return p, &RefusedError{name, fmt.Sprintf("is part of cluster %s, which runs at this site: `muster reset` deletes it here", c.Inventory.Cluster)}
 		}
 	}
 	tasks, err := c.stage(s)
@@ -97,8 +97,8 @@ func (c *Cluster) Continues(s State) (bool, error) {
 		switch {
 		case f.Cluster != c.Inventory.Cluster:
 		case f.Served && f.Disabled:
-			stopped = &RefusedError{name, fmt.Sprintf("was stopped so that another site continues cluster %s, and has its data of that time: `muster reset` and then "+
-				"`muster standby setup` with this site's file have it fetch the present ones; `muster apply --start-stopped` starts the cluster with the old ones, if the other site is lost", c.Inventory.Cluster)}
+			stopped = &RefusedError{name, fmt.Sprintf("was stopped when cluster %s moved to another site, so its data is outdated: to make this site the standby, run `muster reset` and then "+
+				"`muster standby setup` with this site's file; if the other site is lost, `muster apply --start-stopped` starts the cluster with the outdated data", c.Inventory.Cluster)}
 		case f.Served || f.Serves && s.Nodes != nil:
 			return true, nil
 		}
@@ -131,8 +131,8 @@ func (g Converge) refuseStoppedSite(c *Cluster, s State) error {
 	if !stopped || g.StartStopped {
 		return nil
 	}
-	return &RefusedError{"cluster " + c.Inventory.Cluster, "was stopped at this site, as `muster standby switchover` does, and would start with its data of that time: " +
-		"if it runs at another site, use the inventory file of that one, and end it here by `muster reset`; if it runs nowhere, `muster apply --start-stopped` starts it here"}
+	return &RefusedError{"cluster " + c.Inventory.Cluster, "was stopped at this site by `muster standby switchover`, and would start with outdated data: " +
+		"if it runs at another site, use that site's inventory, and delete this copy with `muster reset`; if it runs nowhere, `muster apply --start-stopped` starts it here"}
 }
 
 // CanContinue returns an error unless the hosts of the inventory can continue the cluster
@@ -151,7 +151,7 @@ func (c *Cluster) CanContinue(first inventory.Inventory) error {
 		return known.Entry != ""
 	})
 	if len(lost) > 0 {
-		return fmt.Errorf("the first site has add-ons that the inventory of the second one lacks, and would switch off: %s: copy the entry `addons`", strings.Join(lost, ", "))
+		return fmt.Errorf("the first site has add-ons that the inventory of the second one lacks, and would disable: %s: copy the entry `addons`", strings.Join(lost, ", "))
 	}
 	if lost := lostWorkloads(first, c.Inventory); lost != "" {
 		return fmt.Errorf("after a failover, `muster apply` would remove what only the inventory of the first site has: %s: copy the entries `manifests` and `charts`", lost)

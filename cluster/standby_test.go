@@ -67,7 +67,7 @@ func TestWhatASecondSiteRefuses(t *testing.T) {
 	}{
 		{"an install", waiting, cluster.Converge{}, "cluster demo runs at its first site (muster.yaml)"},
 		{"a setup where the cluster runs", running, cluster.Standby{Sources: source()}, "is part of cluster demo, which runs at this site"},
-		{"a setup of the first site", first, cluster.Standby{Sources: source()}, "not that of a second site"},
+		{"a setup of the first site", first, cluster.Standby{Sources: source()}, "not describe a second site"},
 		{"changes of the restored cluster", running, cluster.Converge{}, ""},
 		{"a restore", waiting, waiting.restore(), ""},
 	} {
@@ -88,7 +88,7 @@ func TestWhereTheClusterRuns(t *testing.T) {
 		{"its API server has answered", func(*facts.Facts) {}, "true <nil>"},
 		{"it is being started", func(f *facts.Facts) { f.Served, f.Serves = true, false }, "true <nil>"},
 		{"the restore was interrupted", func(f *facts.Facts) { f.Serves, f.Disabled = false, true }, "false <nil>"},
-		{"it has moved away", func(f *facts.Facts) { f.Served, f.Serves, f.Disabled = true, false, true }, "false cp-1 was stopped so that another site continues cluster demo, "},
+		{"it has moved away", func(f *facts.Facts) { f.Served, f.Serves, f.Disabled = true, false, true }, "false cp-1 was stopped when cluster demo moved to another site, "},
 	} {
 		s := newSim(t, stacked(1, 1)...)
 		s.changeFacts("cp-1", test.change)
@@ -133,7 +133,7 @@ func TestSitesBelongTogether(t *testing.T) {
 	for want, change := range map[string]func(*inventory.Inventory){
 		"":                                    func(*inventory.Inventory) {},
 		"the first site has cluster prod":     func(inv *inventory.Inventory) { inv.Cluster = "prod" },
-		"would switch off: ingress: copy":     func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
+		"would disable: ingress: copy":     func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
 		"with Kubernetes 1.36.9":              func(inv *inventory.Inventory) { inv.Kubernetes = "1.36.9" },
 		"network.cni is custom in":            func(inv *inventory.Inventory) { inv.Network.CNI = inventory.CustomCNI },
 		"network.domain is example.org in":    func(inv *inventory.Inventory) { inv.Network.Domain = "example.org" },
@@ -186,9 +186,9 @@ func TestTheFirstSiteStopsOnlyWithALastBackup(t *testing.T) {
 		want   string
 	}{
 		{"it runs", func(*facts.Facts) {}, ""},
-		{"etcd does not start", func(f *facts.Facts) { f.Member, f.Serves = false, false }, "etcd: too few members run for a last backup"},
+		{"etcd does not start", func(f *facts.Facts) { f.Member, f.Serves = false, false }, "etcd: too few etcd members are running to create a final backup"},
 		{"it was stopped before", func(f *facts.Facts) { f.Member, f.Serves, f.Disabled = false, false, true }, ""},
-		{"it was reset", func(f *facts.Facts) { *f = facts.Facts{} }, "etcd: too few members run for a last backup"},
+		{"it was reset", func(f *facts.Facts) { *f = facts.Facts{} }, "etcd: too few etcd members are running to create a final backup"},
 	} {
 		s := newSim(t, stacked(3, 1)...)
 		s.Members = nil

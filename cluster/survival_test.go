@@ -107,11 +107,11 @@ func TestDisruption(t *testing.T) {
 		"a member cannot be reached": {members: members("cp-3"), down: []string{"cp-3"}, tasks: all[:2], away: "cp-3",
 			want: "etcd has 2 of 3 members and needs 2, and a restart of another one would leave 1: start cp-3 first"},
 		"a control plane has a new disk": {members: members(), down: []string{"cp-3"}, tasks: all[:2], empty: "cp-3",
-			want: "cp-3 is down, and no other control plane is restarted before it serves: run `muster replace cp-3` next"},
+			want: "cp-3 is down, and no other control plane is restarted until it is back: run `muster replace cp-3` next"},
 		"only the member that is down is restarted": {members: members("cp-3"), tasks: all[2:]},
 		"only workers are restarted":                {members: members("cp-3"), tasks: []plan.Task{{Host: "w-1", Lane: plan.Workers}}},
 		"an API server is down": {members: members(), down: []string{"cp-2"}, tasks: all,
-			want: "cp-2 is down, and no other control plane is restarted before it serves: this run repairs cp-2 first"},
+			want: "cp-2 is down, and no other control plane is restarted until it is back: this run repairs cp-2 first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := cluster.State{Members: c.members, Facts: map[string]facts.Facts{"cp-1": {Cluster: "demo"}, "cp-2": {Cluster: "demo"}, "cp-3": {Cluster: "demo"}}}

@@ -240,7 +240,7 @@ func (g Converge) unfinished(c *Cluster, s State) error {
 	if u, _, err := g.upgrade(c, s); g.Older || err != nil || u == nil {
 		return nil
 	}
-	return fmt.Errorf("the upgrade to Kubernetes %s is not complete: `muster status` has the version of each host, `muster apply` continues, and `muster rollback` returns", c.Inventory.Kubernetes)
+	return fmt.Errorf("the upgrade to Kubernetes %s is not complete: `muster status` shows the version of each host, `muster apply` resumes the upgrade, and `muster rollback` returns to the previous version", c.Inventory.Kubernetes)
 }
 
 // noBackups is a reason in messages.
@@ -310,7 +310,7 @@ func (s State) newer(inv inventory.Inventory) error {
 	for _, host := range hosts {
 		if v := servers[host]; query.Emulates(v) && v.Emulated == want {
 			return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s with the APIs of %s, so that the last upgrade can be undone: "+
-				"`muster rollback` does that, and no data are lost", v.Version, v.Emulated)}
+				"`muster rollback` does that without losing data", v.Version, v.Emulated)}
 		}
 	}
 	if err := s.continues(inv); err != nil {
@@ -322,7 +322,7 @@ func (s State) newer(inv inventory.Inventory) error {
 	for _, host := range hosts {
 		if v := servers[host]; query.Emulates(v) && query.MinorOf(v.Version) != want {
 			return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s with the APIs of %s, so that the last upgrade can be undone: "+
-				"accept that first, by `muster apply --accept-upgrade` with `kubernetes: %[1]s` in the inventory", v.Version, v.Emulated)}
+				"accept that upgrade first: run `muster apply --accept-upgrade` with `kubernetes: %[1]s` in the inventory", v.Version, v.Emulated)}
 		}
 	}
 	return nil
@@ -377,7 +377,7 @@ func (s State) older(inv inventory.Inventory) error {
 		current = append(current, v.Version)
 	}
 	if has := query.Latest(current); has != "" && query.Later(inv.Kubernetes, has) {
-		return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s, and %s is no earlier version: set `kubernetes: %[2]s` and run `muster apply`, which upgrades it",
+		return &RefusedError{"the cluster", fmt.Sprintf("has Kubernetes %s, and %s is not an earlier version: set `kubernetes: %[2]s` and run `muster apply`, which upgrades it",
 			has, inv.Kubernetes)}
 	}
 	return nil

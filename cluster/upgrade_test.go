@@ -136,7 +136,7 @@ func TestUpgrade(t *testing.T) {
 			want: "1.37.3", state: upgradable("1.36.8", "1.36"), goal: cluster.Converge{Hosts: []string{"w-1"}}, refused: "begins with the API servers",
 		},
 		"back to a later version": {
-			want: "1.37.3", state: upgradable("1.36.8", "1.36"), goal: cluster.Converge{Older: true}, refused: "1.37.3 is no earlier version",
+			want: "1.37.3", state: upgradable("1.36.8", "1.36"), goal: cluster.Converge{Older: true}, refused: "1.37.3 is not an earlier version",
 		},
 		"no API server answers":                                 {want: "1.37.3", state: silent(upgradable("1.36.8", "1.36"), "1.36.8"), refused: "no API server answers: repair it first: set `kubernetes: 1.36.8`"},
 		"no API server answers, and nothing changes":            {want: "1.37.3", state: silent(upgradable("1.37.3", "1.36"), "1.36.8", "1.37.3"), emulate: "1.36"},

@@ -68,7 +68,7 @@ func TestVulnerabilities(t *testing.T) {
 	if got := fmt.Sprint(v.Found[0].Programs); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	want = "[{w-4 its muster-node is of an earlier release: run `muster apply`} {w-5 there is no cluster on it} {w-6 no route to host}]"
+	want = "[{w-4 its muster-node is from an earlier release: run `muster apply`} {w-5 there is no cluster on it} {w-6 no route to host}]"
 	if got := fmt.Sprint(v.Unknown); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -38,7 +38,7 @@ func ValidateChecks(checks []string) error {
 	var errs []error
 	for _, name := range checks {
 		if !slices.Contains(preflight.Names(), name) && !slices.ContainsFunc(append(upgrade.Explain(), adopt.Explain()...), func(c preflight.Explanation) bool { return c.Name == name }) {
-			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; a finding has the name of its check, and `muster check --list` lists those of hosts", name))
+			errs = append(errs, fmt.Errorf("--ignore: no check is called %q; each finding names its check, and `muster check --list` lists the checks of hosts", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -86,7 +86,7 @@ func (c *Cluster) warnLeftOut(s State) {
 		c.warn(fmt.Sprintf("%s is left out: %v", name, s.LeftOut[name]))
 	}
 	if s.Nodes != nil && s.NoRevocations != nil {
-		c.warn(fmt.Sprintf("whose certificates are refused is not known, and stays as it is: %v", s.NoRevocations))
+		c.warn(fmt.Sprintf("the list of revoked certificates cannot be read, and is left unchanged: %v", s.NoRevocations))
 	}
 }
 

@@ -62,6 +62,6 @@ func (c *Cluster) takeFromKubeadm(ctx context.Context, r Result, g Adopt, previe
 	if r, err = c.execute(ctx, r); err != nil {
 		return r, errors.Join(err, errors.New("the adoption is not complete: `muster adopt` continues it"))
 	}
-	c.note(fmt.Sprintf("muster's services run the cluster, after %s. The last part follows.", prose.Plural(r.Report.Changed, "change")))
+	c.note(fmt.Sprintf("muster's services have taken over the cluster after %s. The last stage follows.", prose.Plural(r.Report.Changed, "change")))
 	return r, nil
 }

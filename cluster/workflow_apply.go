@@ -201,7 +201,7 @@ func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
 	}
 	c.announce(s, g.Converge)
 	if cert.AwaitsRotation(c.phases(s)) {
-		c.warn("the cluster keeps its CA, which is not that of certificates.ca: `muster certs rotate-ca` changes to it after this run")
+		c.warn("the cluster keeps its CA, which differs from certificates.ca: to switch, run `muster certs rotate-ca` after this run")
 	}
 	c.NoteLosses(s, r.Plan)
 	c.warn(Disruption(s, r.Plan))

@@ -49,7 +49,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if o.Force && len(c.Inventory.Backup.Copies) > 0 {
 		// Its backups would be the newest ones among those of the cluster that serves.
 		c.Inventory.Backup.Copies = nil
-		c.note(fmt.Sprintf("with --force, backups are not copied to backup.copies; if this is no drill, `muster apply -f %s` starts that afterwards", c.File))
+		c.note(fmt.Sprintf("with --force, backups are not copied to backup.copies; unless this is a drill, run `muster apply -f %s` afterwards to turn the copies on", c.File))
 	}
 	s, err := c.observe(ctx)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	answers := c.Answering(ctx, former, ca, hosts)
 	if len(answers) > 0 && !o.Force {
 		return r, unchanged(fmt.Errorf("the first site answers: %s. Two clusters with the same identity would run all pods twice: `muster standby switchover` stops the first one "+
-			"and loses no data; if it cannot be stopped, turn its machines off. --force continues nevertheless, as for a drill", strings.Join(answers, ", ")))
+			"and loses no data; if it cannot be stopped, turn its machines off. For a drill, pass --force", strings.Join(answers, ", ")))
 	}
 	if r, err = c.planRestore(ctx, a, former, o.Ignore); err != nil {
 		return r, unchanged(err)
@@ -91,7 +91,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 // failoverQuestion says what is lost, and what answers at the first site.
 func failoverQuestion(m backup.Manifest, s State, answers []string) string {
 	made := m.Created
-	question := fmt.Sprintf("This continues cluster %s at the second site, with its state of %s, %s ago. What was written since then is lost.",
+	question := fmt.Sprintf("This continues cluster %s at the second site, with its state from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(time.Since(made)))
 	if len(answers) > 0 {
 		question += fmt.Sprintf(" The first site answers (%s): from now on there are two clusters with the same identity.", strings.Join(answers, ", "))
@@ -99,7 +99,7 @@ func failoverQuestion(m backup.Manifest, s State, answers []string) string {
 		question += " The first site does not answer. Keep its machines off: they would return as a second cluster with the same identity."
 	}
 	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
-		question += fmt.Sprintf(" Of the second site, %s cannot be reached and is left out.", strings.Join(away, ", "))
+		question += fmt.Sprintf(" At the second site, %s cannot be reached and is left out.", strings.Join(away, ", "))
 	}
 	return question
 }
@@ -131,7 +131,7 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 // complete removes the nodes of the first site, has the hosts of this one join, and ends the fetching of backups.
 func (c *Cluster) complete(ctx context.Context, o FailoverOptions, join func() (Result, error)) (Result, error) {
 	if err := c.removeFormerNodes(ctx, o.Ignore); err != nil {
-		return Result{}, errors.Join(err, errors.New("the cluster has begun here, and still has nodes of the first site: run the same command again"))
+		return Result{}, errors.Join(err, errors.New("the cluster has started here, but still has nodes of the first site: run the same command again"))
 	}
 	r, err := join()
 	if err != nil {
@@ -182,7 +182,7 @@ func (c *Cluster) runsHereOnly(ctx context.Context, o FailoverOptions) error {
 	if len(answers) == 0 {
 		return nil
 	}
-	return fmt.Errorf("cluster %s runs at both sites, with different data: %s answers, too. End the one with the older data: `muster reset -f %s` at the first site, "+
+	return fmt.Errorf("cluster %s runs at both sites, with different data: %s answers, too. Delete the one with the older data: `muster reset -f %s` at the first site, "+
 		"or `muster reset -f %s` at this one, which `muster standby setup -f %[4]s` then prepares again", c.Inventory.Cluster, strings.Join(answers, ", "), c.Inventory.Standby.Primary, c.File)
 }
 
@@ -206,7 +206,7 @@ func (c *Cluster) firstInventory(ctx context.Context, o FailoverOptions) (invent
 func (c *Cluster) openCopy(ctx context.Context, hosts []Copies, o FailoverOptions) (*backup.Archive, error) {
 	b := Newest(hosts)
 	if b == nil {
-		return nil, errors.New("the second site has no backup that can be restored: `muster standby status` has the reasons; `muster restore FILE` takes one from elsewhere")
+		return nil, errors.New("the second site has no backup that can be restored: `muster standby status` shows why; `muster restore FILE` restores a backup from elsewhere")
 	}
 	identities, err := orDefaultKeys(o.Keys)
 	if err != nil {

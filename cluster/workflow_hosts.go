@@ -39,7 +39,7 @@ func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
 	}
 	s, err := c.observeLeaving(ctx, g)
 	if !g.Dead && Unreachable(err) {
-		err = errors.Join(err, errors.New("a machine that will never answer is removed by `muster remove --dead`"))
+		err = errors.Join(err, errors.New("to remove a machine that is gone for good, use `muster remove --dead`"))
 	}
 	if err != nil {
 		return Result{}, err
@@ -63,12 +63,12 @@ func (c *Cluster) runRemoval(ctx context.Context, r Result) (Result, error) {
 }
 
 func (c *Cluster) removalQuestion(s State, g Remove) string {
-	question := fmt.Sprintf("This takes %s out of cluster %s and ends all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
+	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
 	if g.Drain.DeleteLocalData && !g.Dead {
-		question += " It deletes the volumes of local-path there, with their data."
+		question += " It deletes the local-path volumes there, with their data."
 	}
 	if !g.Drain.DeleteLocalData {
-		question += "\n" + wording.ListLosses("Without --delete-local-data, it stops at these unless their claims are deleted:", s.VolumesOn(g.Hosts))
+		question += "\n" + wording.ListLosses("These volumes block the removal unless you delete their claims or pass --delete-local-data:", s.VolumesOn(g.Hosts))
 	}
 	return strings.TrimSpace(question)
 }
@@ -140,7 +140,7 @@ func (c *Cluster) Recover(ctx context.Context, g Recover) (Result, error) {
 	}
 	r.Question = &Question{Text: "etcd has no other member, so nothing is lost."}
 	if lost := g.Lost(c, r.Before); len(lost) > 0 {
-		question := fmt.Sprintf("This removes %s from etcd, which goes on with the data of %s. Writes that only the removed members had are lost.", strings.Join(lost, ", "), g.Host)
+		question := fmt.Sprintf("This removes %s from etcd, which continues with the data of %s. Writes that only the removed members had are lost.", strings.Join(lost, ", "), g.Host)
 		if ok, err := c.consent(ctx, &r, question); !ok {
 			return r, err
 		}
@@ -188,6 +188,6 @@ func (c *Cluster) warnRolling(s State, g Rolling, p plan.Plan) {
 		}
 	}
 	if kept := g.KeptPods(c, p); len(kept) > 0 {
-		c.warn(fmt.Sprintf("no other node can take the pods of %s: they end with the reboot, and start again after it", prose.ShortList(kept)))
+		c.warn(fmt.Sprintf("no other node can take the pods of %s: they stop for the reboot, and start again after it", prose.ShortList(kept)))
 	}
 }

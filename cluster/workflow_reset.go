@@ -86,9 +86,9 @@ func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (s
 		if err != nil {
 			return "", err
 		}
-		backups = fmt.Sprintf("Its backups are saved in %s first; they have neither images nor the content of volumes.", dir)
+		backups = fmt.Sprintf("Its backups are saved in %s first; they contain neither images nor the contents of volumes.", dir)
 	}
-	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, the volumes of local-path included: %s.\n%s\n%s",
+	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, including the local-path volumes: %s.\n%s\n%s",
 		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Names())), serves, backups) + c.leftByReset(), nil
 }
 

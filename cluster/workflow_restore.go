@@ -75,7 +75,7 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 		c.warn(fmt.Sprintf("the next `muster apply` removes what the backup has and %s does not: %s", c.File, lost))
 	}
 	if lost := LostAddons(former, c.Inventory); len(lost) > 0 {
-		c.warn(fmt.Sprintf("the backup has add-ons that are switched off, as %s does not have them: %s", c.File, strings.Join(lost, ", ")))
+		c.warn(fmt.Sprintf("these add-ons of the backup are disabled, because %s does not have them: %s", c.File, strings.Join(lost, ", ")))
 	}
 	return c.planned(ctx, s, g)
 }
@@ -94,7 +94,7 @@ func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string)
 		c.emit(EventAchieved, "next: the pools are paused. Unless this is a drill, run `muster scale --resume`, and then `muster apply`")
 	}
 	for _, name := range absent {
-		c.emit(EventAchieved, fmt.Sprintf("next: muster replace %s, once its machine was erased or replaced", name))
+		c.emit(EventAchieved, fmt.Sprintf("next: muster replace %s, after you have erased or replaced its machine", name))
 	}
 	return r, nil
 }
@@ -107,7 +107,7 @@ func (c *Cluster) applyRestored(ctx context.Context, ignore []string) (Result, e
 // restoreQuestion says what is lost.
 func restoreQuestion(m backup.Manifest, s State) string {
 	made := m.Created
-	question := fmt.Sprintf("This restores cluster %s to its state of %s, %s ago. Everything written since then is lost.",
+	question := fmt.Sprintf("This restores cluster %s to its state from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.Ago(time.Since(made)))
 	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
 		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the former state, and control planes are left out.", strings.Join(away, ", "))

@@ -106,7 +106,7 @@ func (c *Cluster) RotateCA(ctx context.Context, o RotateOptions) (r Rotation, er
 func (c *Cluster) chooseStages(s State, to pki.Generation, o RotateOptions) (stages []Stage, left []string) {
 	left = []string{}
 	if !s.Rotating() && o.Until == StageDrop { // also if the same call has completed before
-		c.emit(EventAchieved, "No CA is being replaced. `muster certs rotate-ca` would begin that.")
+		c.emit(EventAchieved, "No CA is being replaced. `muster certs rotate-ca` starts a rotation.")
 		if !o.Abort {
 			return nil, left
 		}
@@ -138,7 +138,7 @@ func (c *Cluster) rotationStages(ctx context.Context, g RotateCA, o RotateOption
 	var left error
 	for _, stage := range stages {
 		if stage.Name == StageDrop && left != nil { // also if they return now, without new certificates
-			c.emit(EventAchieved, "drop: not begun, as it would lock out hosts that were left out: start them, or remove them with `muster remove --dead`")
+			c.emit(EventAchieved, "drop: not started, because it would lock out hosts that were left out: start them, or remove them with `muster remove --dead`")
 			r.Left = append(r.Left, StageDrop)
 			break
 		}
@@ -172,9 +172,9 @@ func (c *Cluster) confirmDrop(ctx context.Context, own Kubeconfig) error {
 	if err != nil {
 		return err
 	}
-	text := "This ends the access of all kubeconfigs from before the rotation."
+	text := "All kubeconfigs from before the rotation will stop working."
 	if people := c.CertificateUsers(ctx); len(people) > 0 {
-		text += fmt.Sprintf(" The audit logs name people who log in by certificates: %s.", strings.Join(people, ", "))
+		text += fmt.Sprintf(" According to the audit logs, these people log in with certificates: %s.", strings.Join(people, ", "))
 	}
 	if old, err := c.ownKubeconfig(ctx, s, own); err != nil {
 		c.warn(err.Error())
@@ -246,12 +246,12 @@ func (c *Cluster) fitForRotation(ctx context.Context, s State, g RotateCA) error
 	}
 	for _, t := range report.Tasks {
 		if len(t.WouldChange) > 0 {
-			return fmt.Errorf("%s is not as the inventory says: run `muster apply` first, as `muster plan` explains", t.Task.Host)
+			return fmt.Errorf("%s differs from the inventory: run `muster apply` first; `muster plan` shows the differences", t.Task.Host)
 		}
 	}
 	problems, err := c.problems(ctx, s)
 	if err == nil && len(problems) > 0 {
-		err = fmt.Errorf("the cluster is not healthy, so its CAs are not replaced: %s: `muster status` has more", strings.Join(problems, "; "))
+		err = fmt.Errorf("the cluster is not healthy, so its CAs are not replaced: %s: see `muster status`", strings.Join(problems, "; "))
 	}
 	return err
 }

@@ -160,7 +160,7 @@ func (c *Cluster) canRestore(ctx context.Context, s State, first *Cluster, o Fai
 // which could not create a last backup.
 func stoppedQuestion(m backup.Manifest) string {
 	made := m.Created
-	return fmt.Sprintf("The first site was stopped before. This continues cluster %s with the newest backup, of %s, %s ago. What was written since then is lost.",
+	return fmt.Sprintf("The first site was stopped before. This continues cluster %s with the newest backup, from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(time.Since(made)))
 }
 

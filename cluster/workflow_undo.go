@@ -21,7 +21,7 @@ func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Rep
 	c.Pool.Guest = true // another muster-node would be a change of its own
 	s, err := c.observeFor(ctx, Undo{})
 	if errors.Is(err, pool.ErrOtherRelease) {
-		err = errors.Join(err, errors.New("an undo needs the bundle that the hosts have: name it with --bundle. If that is of an earlier muster, run `muster plan` first, which replaces only muster-node"))
+		err = errors.Join(err, errors.New("an undo needs the bundle that the hosts have: name it with --bundle. If that bundle is from an earlier muster, run `muster plan` first, which replaces only muster-node"))
 	}
 	if err == nil {
 		r, err = c.planned(ctx, s, Undo{})

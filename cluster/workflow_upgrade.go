@@ -176,10 +176,10 @@ func wayBack(inv inventory.Inventory, file string, all []Backup, now time.Time) 
 	set := fmt.Sprintf("  set `kubernetes: %s` in %s\n", inv.Kubernetes, file)
 	b, found := NewestFor(inv, all)
 	if !found {
-		return prose.Paragraph(fmt.Sprintf("No control plane has listed a backup that %s can read. If you have downloaded one before the upgrade was accepted, or a place of `backup.copies` has one:", inv.Kubernetes)) +
+		return prose.Paragraph(fmt.Sprintf("No control plane has listed a backup that %s can read. If you downloaded one before the upgrade was accepted, or a destination in `backup.copies` has one:", inv.Kubernetes)) +
 			"\n" + set + "  muster restore" + flag + " FILE"
 	}
-	return prose.Paragraph(fmt.Sprintf("The last backup that %s can read is on %s, of %s, %s ago. What was written since then is lost; the restore asks before it begins:",
+	return prose.Paragraph(fmt.Sprintf("The last backup that %s can read is on %s, from %s, %s ago. A restore loses everything written since then, and asks you to confirm:",
 		inv.Kubernetes, b.On, b.Created.Local().Format("2006-01-02 15:04"), prose.Ago(now.Sub(b.Created)))) +
 		"\n  muster backup download" + flag + " " + b.Backup.Name + "\n" + set + "  muster restore" + flag + " " + b.Backup.Name
 }

@@ -30,7 +30,7 @@ func TestWayBackNamesTheBackup(t *testing.T) {
 	inv := inventory.Inventory{Kubernetes: "1.36.8"}
 	got := wayBack(inv, "muster.yaml", all, now)
 	const commands = "\n  muster backup download b2.backup\n  set `kubernetes: 1.36.8` in muster.yaml\n  muster restore b2.backup"
-	if !strings.HasSuffix(got, commands) || !strings.Contains(strings.ReplaceAll(got, "\n", " "), "on cp-2, of 2026-12-25 00:00, 12 h ago") {
+	if !strings.HasSuffix(got, commands) || !strings.Contains(strings.ReplaceAll(got, "\n", " "), "on cp-2, from 2026-12-25 00:00, 12 h ago") {
 		t.Errorf("got %s", got)
 	}
 	if got := wayBack(inv, "prod.yaml", all[:2], now); !strings.HasPrefix(got, "No control plane") || !strings.HasSuffix(got, "muster restore -f prod.yaml FILE") {

@@ -36,7 +36,7 @@ func (h prober) pods(as host.Credentials, namespace, deployment string) link {
 			return found("api-checks", fmt.Sprintf("the API server does not list the pods of %s: %v", namespace, err))
 		}
 		if len(pods) == 0 {
-			return found("pod-waiting", fmt.Sprintf("no pod has been made for %s/%s", namespace, deployment))
+			return found("pod-waiting", fmt.Sprintf("no pod has been created for %s/%s", namespace, deployment))
 		}
 		for _, p := range pods {
 			for _, c := range p.Status.ContainerStatuses {

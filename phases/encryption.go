@@ -86,7 +86,7 @@ func (c Cluster) AllServers() error {
 	case len(absent) > 0:
 		return fmt.Errorf("%s cannot be reached, and every API server needs a new key before it is used: start the host, or remove it with `muster remove --dead`", absent[0])
 	case len(c.Former) > 0:
-		return fmt.Errorf("%s runs an API server and is no control plane in the inventory: remove it first", c.Former[0])
+		return fmt.Errorf("%s runs an API server, but is not a control plane in the inventory: remove it first", c.Former[0])
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func explained(all []Machine) string {
 	case n == 1:
 		lines = append(lines, "With three hosts or more, three control planes survive the loss of one: `muster join` adds hosts.")
 	default:
-		lines = append(lines, "Three control planes survive the loss of one. For an address that stays reachable then, write an unused one of their network as api: {vip: ADDRESS}.")
+		lines = append(lines, "Three control planes survive the loss of one. To keep the API's address reachable too, set api: {vip: ADDRESS} to an unused address in their network.")
 	}
 	zones := make(map[string]bool)
 	for _, m := range all {
@@ -67,7 +67,7 @@ func explained(all []Machine) string {
 		lines = append(lines, "The machines have different time zones: CronJobs should name theirs (spec.timeZone).")
 	}
 	if slices.ContainsFunc(all, func(m Machine) bool { return m.Kubernetes != "" }) {
-		lines = append(lines, "Some have a cluster already, as noted beside them: `muster check` explains what is in the way.")
+		lines = append(lines, "Some machines already have a cluster, as noted beside them: `muster check` shows what blocks the install.")
 	}
 	return strings.Join(lines, "\n")
 }

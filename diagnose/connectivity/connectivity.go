@@ -120,7 +120,7 @@ func (t *test) try(ctx context.Context, plan func(i int) []*trial) {
 		}
 		results, err := t.hosts.Try(ctx, n.Name, attempts)
 		if err == nil && len(results) != len(attempts) {
-			err = errors.New("its muster-node has not answered what it was asked")
+			err = errors.New("its muster-node returned an unexpected answer")
 		}
 		if n.err = err; err != nil {
 			return
@@ -232,7 +232,7 @@ func (n *node) untested() *diagnose.Finding {
 	case n.pod.Finding != nil:
 		return n.pod.Finding
 	case n.err != nil:
-		return diagnose.Start(fmt.Sprintf("what this node reaches could not be tried: %v", n.err))
+		return diagnose.Start(fmt.Sprintf("this node's connections could not be tested: %v", n.err))
 	case n.left != nil:
 		return diagnose.Start(fmt.Sprintf("what the test has created could not be deleted, and ends with the connection: %v", n.left))
 	}

@@ -25,26 +25,26 @@ func (e Exit) String() string {
 // exits explain exit codes of containers: those that shells and runtimes use, and by 128 plus their
 // number the signals that are most often sent to programs.
 var exits = map[int]Cause{
-	0: {"the program has ended without an error", "nothing, if it was to end. If it was to go on, see what it does with its arguments: `kubectl logs POD --previous`"},
-	1: {"the program has reported an error", "`kubectl logs POD --previous` has its last lines"},
-	2: {"the program has reported an error, often a wrong argument or option", "`kubectl logs POD --previous` has its last lines"},
-	126: {"the command of the container cannot be executed: it has no permission for that, or is no program for this processor",
+	0: {"the program has ended without an error", "nothing, if the program is meant to exit. If it should keep running, check its arguments and its log: `kubectl logs POD --previous`"},
+	1: {"the program has reported an error", "`kubectl logs POD --previous` shows its last log lines"},
+	2: {"the program has reported an error, often a wrong argument or option", "`kubectl logs POD --previous` shows its last log lines"},
+	126: {"the command of the container cannot be executed: the file is not executable, or was built for another processor",
 		"set the file's mode in the image (`chmod +x`), or use an image for the architecture of the node"},
-	127:     {"the image has no program of the name in the command", "correct `command` in the pod; an image without a shell cannot run scripts"},
+	127:     {"the program in the command does not exist in the image", "correct `command` in the pod; an image without a shell cannot run scripts"},
 	128:     {"the runtime could not start the command", "`kubectl describe pod POD` has the reason in the last state of the container"},
 	128 + 4: {"SIGILL: the processor does not have an instruction that the program uses", "use an image that is built for older processors, or a node with a newer one"},
-	128 + 6: {"SIGABRT: the program has ended itself after a fault", "`kubectl logs POD --previous` has its last lines"},
+	128 + 6: {"SIGABRT: the program aborted after an internal error", "`kubectl logs POD --previous` shows its last log lines"},
 	128 + 7: {"SIGBUS: the program has used memory that the kernel could not provide, such as a file in a full /dev/shm",
 		"mount an emptyDir with `medium: Memory` at /dev/shm, and give it a larger sizeLimit"},
 	128 + 9: {"SIGKILL: the kernel has ended the program because it used more memory than its limit, or the kubelet because it did not end in time",
 		"`kubectl describe pod POD` tells them apart. With the reason OOMKilled, raise resources.limits.memory or let the program use less. Otherwise the program has to end on SIGTERM " +
 			"within terminationGracePeriodSeconds, or its liveness probe fails: the events name it"},
-	128 + 11: {"SIGSEGV: the program has used memory that it does not have, which is a fault of the program or of a library",
+	128 + 11: {"SIGSEGV: the program made an invalid memory access, which is a bug in the program or in a library",
 		"use another version of the image; `kubectl logs POD --previous` may show where"},
-	128 + 13: {"SIGPIPE: the program has written to a connection or program that was closed", "`kubectl logs POD --previous` has its last lines"},
+	128 + 13: {"SIGPIPE: the program has written to a connection or program that was closed", "`kubectl logs POD --previous` shows its last log lines"},
 	128 + 15: {"SIGTERM: the program was asked to end, and did", "nothing, if the pod was deleted, updated or moved. Otherwise its liveness probe fails: `kubectl describe pod POD` has the events"},
-	128 + 31: {"SIGSYS: the program has called a function of the kernel that its seccomp profile forbids", "set another seccompProfile in the pod's securityContext"},
-	255:      {"the program has reported an error, or the runtime has lost it", "`kubectl logs POD --previous` has its last lines"},
+	128 + 31: {"SIGSYS: the program made a system call that its seccomp profile forbids", "set another seccompProfile in the pod's securityContext"},
+	255:      {"the program has reported an error, or the runtime has lost it", "`kubectl logs POD --previous` shows its last log lines"},
 }
 
 // ExplainExit returns what an exit code of a container means.
@@ -53,7 +53,7 @@ func ExplainExit(code int) Cause {
 		return c
 	}
 	if name, ok := signals[code-128]; ok {
-		return Cause{name + ": the program was ended by this signal", "`kubectl logs POD --previous` has its last lines"}
+		return Cause{name + ": the program was ended by this signal", "`kubectl logs POD --previous` shows its last log lines"}
 	}
-	return Cause{"the program has chosen this code itself", "see its documentation; `kubectl logs POD --previous` has its last lines"}
+	return Cause{"the program itself chose this exit code", "see its documentation; `kubectl logs POD --previous` shows its last log lines"}
 }

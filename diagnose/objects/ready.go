@@ -32,7 +32,7 @@ func (p Pod) notReady(events []string) Cause {
 	case p.Metadata.DeletionTimestamp != nil:
 		return Cause{"it is being deleted", "if it stays, `muster diagnose stuck NAMESPACE` names the reason"}
 	case p.Status.Phase == "Succeeded":
-		return Cause{"it has completed", "a program that ends serves no requests: run one that goes on, as a Deployment does"}
+		return Cause{"it has completed", "a program that has exited serves no requests: run a long-running program, for example in a Deployment"}
 	case p.Status.Phase == "Failed":
 		return Cause{"it has failed" + after(p.Status.Reason, p.Status.Message),
 			"its controller creates another pod; `kubectl -n NAMESPACE delete pod POD` deletes what is left of this one"}
@@ -55,7 +55,7 @@ func (p Pod) notReady(events []string) Cause {
 	if p.Spec.NodeName != "" && len(p.Status.ContainerStatuses) > 0 {
 		return Cause{"its node " + p.Spec.NodeName + " does not report", "`muster status` names what is wrong with the node"}
 	}
-	return Cause{"it has not been started" + lastOf(events), "`muster status` names what is wrong with the node; `kubectl -n NAMESPACE describe pod POD` has more"}
+	return Cause{"it has not been started" + lastOf(events), "`muster status` names what is wrong with the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }
 
 // Starting reports whether the pod has a node and may only need more time, such as for a large
@@ -105,7 +105,7 @@ func (c Container) notReady(events []string) *Cause {
 	case waiting != nil && waiting.Reason == "PodInitializing":
 		return nil // an init container is the reason
 	}
-	return &Cause{name + " does not start yet" + lastOf(events), "if it stays so, `muster status` tests whether pods start on the node; `kubectl -n NAMESPACE describe pod POD` has more"}
+	return &Cause{name + " does not start yet" + lastOf(events), "if it stays so, `muster status` tests whether pods start on the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }
 
 func outOfMemory(e Exit) string {
@@ -142,19 +142,19 @@ func waitsFor(reason string) string {
 // the real reason, so taints are last.
 var obstacles = []struct{ says, remedy string }{
 	{"scheduling gates", "the program that has set the gate removes it: start that program, or remove the gate from spec.schedulingGates"},
-	{"persistentvolumeclaim", "create the claim, or correct its name in the pod; one that is being deleted is in `muster diagnose stuck NAMESPACE`"},
+	{"persistentvolumeclaim", "create the claim, or correct its name in the pod; if the claim is being deleted, run `muster diagnose stuck NAMESPACE`"},
 	{"unbound immediate PersistentVolumeClaims", noVolume},
 	{"didn't find available persistent volumes", noVolume},
 	{"PersistentVolume's node affinity", "its volume is on the disk of one node: that node has to take pods (`muster status`) and have room for this one"},
-	{"ReadWriteOncePod", "another pod uses the volume, which only one may: delete that pod first"},
+	{"ReadWriteOncePod", "another pod uses the volume, which allows only one pod: delete that pod first"},
 	{"enough free storage", "the nodes' storage is full: delete volumes that are not needed, or add a disk"},
-	{"Insufficient", "add a node (`muster join HOST`), let the pod request less, or end others: `kubectl describe nodes` lists what is requested on each node"},
-	{"Too many pods", "add a node (`muster join HOST`), or end other pods"},
-	{"free ports", "each node has a port of a host once: add a node, or use a Service instead of hostPort"},
+	{"Insufficient", "add a node (`muster join HOST`), lower the pod's requests, or delete other pods: `kubectl describe nodes` lists what is requested on each node"},
+	{"Too many pods", "add a node (`muster join HOST`), or delete other pods"},
+	{"free ports", "only one pod per node can use a host port: add a node, or use a Service instead of hostPort"},
 	{"affinity/selector", "no node has the labels that the pod asks for: `kubectl get nodes --show-labels` lists them, `kubectl label node` sets one"},
-	{"anti-affinity", "the pod may not run beside others that are on every node: add a node, or make the rule a preference"},
-	{"pod affinity rules", "the pod may only run beside another one: start that one first"},
-	{"topology spread", "the pods may not be spread more unevenly: add a node, or set whenUnsatisfiable to ScheduleAnyway"},
+	{"anti-affinity", "the pod's anti-affinity rules out every node: add a node, or make the rule a preference"},
+	{"pod affinity rules", "the pod's affinity requires another pod: start that pod first"},
+	{"topology spread", "the pod's topology spread constraints rule out every node: add a node, or set whenUnsatisfiable to ScheduleAnyway"},
 	{"were unschedulable", "`muster maintenance HOST off` or `kubectl uncordon NODE` lets nodes take pods again"},
 	{"taint", "add a node without taints (`muster join HOST`), or a toleration to the pod: `kubectl describe nodes` lists the taints"},
 }
@@ -173,5 +173,5 @@ func unscheduled(c Condition) Cause {
 	if message == "" {
 		return Cause{"no node can run the pod, and the scheduler has not reported why", "`muster status` shows whether the scheduler runs"}
 	}
-	return Cause{"no node can run the pod" + after("", message), "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` has more"}
+	return Cause{"no node can run the pod" + after("", message), "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }

@@ -19,7 +19,7 @@ func TestNotReady(t *testing.T) {
 		return `{"phase": "Pending", "conditions": [{"type": "PodScheduled", "status": "False", "message": "` + message + `"}]}`
 	}
 	for _, c := range []struct{ status, says, remedy string }{
-		{`{"phase": "Succeeded"}`, "it has completed", "as a Deployment does"},
+		{`{"phase": "Succeeded"}`, "it has completed", "in a Deployment"},
 		{`{"phase": "Failed", "reason": "Evicted", "message": "The node was low on resource: memory. "}`, "it has failed: Evicted: The node was low on resource: memory", "`kubectl -n shop delete pod web-1`"},
 		{scheduled("Scheduling is blocked due to non-empty scheduling gates"), "no node can run the pod: Scheduling is blocked due to non-empty scheduling gates", "removes it"},
 		{scheduled(`persistentvolumeclaim \"data\" not found`), `no node can run the pod: persistentvolumeclaim "data" not found`, "create the claim"},

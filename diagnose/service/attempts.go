@@ -73,7 +73,7 @@ func (v *view) plan(i int) *node {
 // results adds what the node has reported to its attempts.
 func (n *node) results() {
 	if len(n.seen.Host.Targets) != len(n.attempts) || n.seen.Pod != nil && len(n.seen.Pod.Targets) != len(n.attempts) {
-		n.err = errors.New("its muster-node has not answered what it was asked")
+		n.err = errors.New("its muster-node returned an unexpected answer")
 		return
 	}
 	for i := range n.attempts {

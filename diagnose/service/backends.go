@@ -209,7 +209,7 @@ func isOrAre(n int, noun string) string {
 // are in no namespace.
 func (v *view) allowed(context.Context) (State, string) {
 	if len(v.ends) == 0 {
-		return Skipped, "there is no endpoint that they could be about"
+		return Skipped, "the Service has no endpoint that a policy could apply to"
 	}
 	for _, e := range v.ends {
 		i := slices.IndexFunc(v.pods, func(p objects.Pod) bool { return p.Metadata.UID == e.uid })

@@ -60,7 +60,7 @@ func rotateCompletely(book *runbook, w *outage.Writer, before string) {
 	}
 	book.do("muster kubeconfig")
 	w = u.write(t, "both-cas", u.tunnel(t, "w-1", "127.0.0.1:7443"))
-	if r := u.run(t, "muster", "", "certs", "rotate-ca", "--until", "drop", "--yes"); r.code != 1 || !strings.Contains(r.stderr, "pods have tokens of the other key") {
+	if r := u.run(t, "muster", "", "certs", "rotate-ca", "--until", "drop", "--yes"); r.code != 1 || !strings.Contains(r.stderr, "pods may have tokens of the other key") {
 		t.Errorf("want a refusal until pods have new tokens: %s", r)
 	}
 	u.on(t, "cp-1", "touch -d '2 hours ago' /etc/kubernetes/pki/sa.key")

@@ -101,7 +101,8 @@ func (r *runbook) shell(command string, replace ...string) (typed, output string
 	r.t.Logf("$ %s\n%s", typed, out)
 	computer, err := os.Hostname()
 	must(r.t, err)
-	return typed, strings.NewReplacer(r.dir, "~", "@"+computer, "@workstation").Replace(string(out)), cmd.ProcessState.ExitCode()
+	ordinary := strings.NewReplacer(r.dir, "~", filepath.Dir(r.lab.Inventory()), "~/.ssh", "@"+computer, "@workstation")
+	return typed, ordinary.Replace(string(out)), cmd.ProcessState.ExitCode()
 }
 
 // record adds a command to the example. It also leaves out the middle of a long output.

@@ -88,7 +88,7 @@ func (u *user) savedAndUndone(t *testing.T) {
 	if got := state(); got != before {
 		t.Errorf("got %s, want %s", got, before)
 	}
-	u.exits(t, 0, "Nothing of this is left", "undo", "--yes")
+	u.exits(t, 0, "Nothing is left", "undo", "--yes")
 	restore()
 	u.exits(t, 0, "No drift", "drift")
 }

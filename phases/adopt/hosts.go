@@ -130,7 +130,7 @@ func members(s subject) []string {
 	for _, m := range e.Members {
 		h, _ := s.c.Host(m.Name)
 		right := h.Has(inventory.Etcd) && !m.IsLearner && slices.Equal(m.PeerURLs, []string{etcdURL(h.Address, services.EtcdPeerPort)})
-		found = append(found, when(!right, "the member %q at %s is no voting member on a host of that name and address", m.Name, strings.Join(m.PeerURLs, ", "))...)
+		found = append(found, when(!right, "the member %q at %s is not a voting member on a host of that name and address", m.Name, strings.Join(m.PeerURLs, ", "))...)
 	}
 	return found
 }

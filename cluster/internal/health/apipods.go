@@ -52,7 +52,7 @@ func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter,
 		}
 		a.mu.Unlock()
 		if err := creator.EnterPod(ctx, node, pod); err != nil {
-			return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod has started, and cannot be entered: %v", err))}, nil
+			return diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod started, but muster cannot enter its network namespace: %v", err))}, nil
 		}
 		return pod, nil
 	}

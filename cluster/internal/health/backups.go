@@ -41,7 +41,7 @@ func (l *look) backups(ctx context.Context) {
 			h.foundFirst(l.failedRun(ctx, host))
 		}
 		if files := found[i].AllUnreadable(); len(files) > 0 {
-			h.found(diagnose.NoBackup("some files of backups cannot be read", files...))
+			h.found(diagnose.NoBackup("some backup files cannot be read", files...))
 		}
 	}
 	if b := l.status.Backup; b != nil {
@@ -85,7 +85,7 @@ func unfinished(run *backup.Run, now time.Time, every time.Duration) *diagnose.F
 	case len(reasons) > 0:
 		return diagnose.NoBackup("the latest backup was not copied", reasons...)
 	case overdue(run.Time, now, every):
-		return diagnose.NoBackup(fmt.Sprintf("its latest backup is of %s, and it should create one every %s", wording.UTCMinute(run.Time), every))
+		return diagnose.NoBackup(fmt.Sprintf("its latest backup is from %s, and it should create one every %s", wording.UTCMinute(run.Time), every))
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func outdated(created, now time.Time, every time.Duration) *diagnose.Finding {
 	if !overdue(created, now, every) {
 		return nil
 	}
-	return diagnose.NoBackup(fmt.Sprintf("the newest backup is of %s, and there should be one every %s", wording.UTCMinute(created), every))
+	return diagnose.NoBackup(fmt.Sprintf("the newest backup is from %s, and there should be one every %s", wording.UTCMinute(created), every))
 }
 
 // lost is the finding that the backup of the latest run was damaged or deleted afterwards.

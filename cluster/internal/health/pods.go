@@ -48,7 +48,7 @@ func (l *look) reach(ctx context.Context, i int, st *Host, aims diagnose.Aims) {
 	defer cancel()
 	reached, err := l.hosts.PodReaches(ctx, st.Name, aims)
 	if err != nil {
-		l.record(i, ProbeAPI, diagnose.Start(fmt.Sprintf("what a pod reaches could not be tried: %v", err)))
+		l.record(i, ProbeAPI, diagnose.Start(fmt.Sprintf("the pod's connections could not be tested: %v", err)))
 		return
 	}
 	st.Pod.Nodes, st.Pod.Of, st.Pod.API, st.Pod.DNS = reached.Pods, len(aims.Pods), reached.API, reached.DNS

@@ -226,7 +226,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 		pod.Finding = diagnose.NotTried(err.Error())
 	}
 	if pod.Finding != nil && strings.HasSuffix(pod.Finding.Says, diagnose.StillCreating) && l.starves(ctx, st.Name) {
-		pod.Finding = diagnose.NotTried("other pods leave no CPU time for one without a request")
+		pod.Finding = diagnose.NotTried("other pods leave no CPU time for a pod without a CPU request")
 	}
 	if pod.Finding == nil || pod.Log != nil {
 		l.record(i, probeLog, pod.Log)
@@ -243,7 +243,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	}
 	if pod.Finding == nil {
 		if err := hosts.EnterPod(ctx, st.Name, pod); err != nil {
-			pod = diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod has started, and cannot be entered: %v", err))}
+			pod = diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod started, but muster cannot enter its network namespace: %v", err))}
 		}
 	}
 	probes[ProbeAdmission] = nil

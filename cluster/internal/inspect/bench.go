@@ -89,7 +89,7 @@ func ends(nodes []inventory.Host, names []string) (from, to inventory.Host, err 
 	for i := range found {
 		at := slices.IndexFunc(nodes, func(h inventory.Host) bool { return h.Name == names[i] })
 		if at < 0 {
-			return from, to, fmt.Errorf("%s: the network cannot be measured there, as no pods run on it", names[i])
+			return from, to, fmt.Errorf("%s: the network cannot be measured on this host, because it runs no pods", names[i])
 		}
 		found[i] = nodes[at]
 	}
@@ -173,7 +173,7 @@ func (b *bench) measure(ctx context.Context, paths []pathLoad, each time.Duratio
 	defer cancel()
 	speeds, err := b.Measure(ctx, paths[0].on, b.reservation(), loads, each)
 	if err == nil && len(speeds) != len(loads) {
-		err = errors.New("its muster-node has not measured what it was asked")
+		err = errors.New("its muster-node returned no valid measurement")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", paths[0].on, err)

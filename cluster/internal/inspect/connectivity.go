@@ -46,7 +46,7 @@ func TestConnectivity(ctx context.Context, inv inventory.Inventory, hosts connec
 		}
 	}
 	if len(wanted.Nodes) == 0 {
-		return connectivity.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", prose.ShortList(nodes))
+		return connectivity.Report{}, fmt.Errorf("%s: connections cannot be tested from this host, because it runs no pods", prose.ShortList(nodes))
 	}
 	n := newNetwork(inv, hosts)
 	if underlay {

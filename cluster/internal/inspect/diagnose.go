@@ -72,7 +72,7 @@ func DiagnoseService(ctx context.Context, inv inventory.Inventory, hosts diagnos
 		}
 	}
 	if len(c.Nodes) == 0 {
-		return service.Report{}, fmt.Errorf("%s: no connection can be tried from there, as no pods run on it", prose.ShortList(from))
+		return service.Report{}, fmt.Errorf("%s: connections cannot be tested from this host, because it runs no pods", prose.ShortList(from))
 	}
 	return service.Diagnose(ctx, c, to.Namespace, to.Name)
 }
@@ -86,7 +86,7 @@ func runningPod(ctx context.Context, from objects.Getter, namespace, name string
 	case len(pods) == 0:
 		return objects.Pod{}, fmt.Errorf("namespace %s has no pod %s: `kubectl get pods -A` lists all", namespace, name)
 	case pods[0].Spec.NodeName == "":
-		return objects.Pod{}, fmt.Errorf("pod %s/%s is on no node: `muster diagnose stuck %s` shows why", namespace, name, namespace)
+		return objects.Pod{}, fmt.Errorf("pod %s/%s is not scheduled: `muster diagnose stuck %s` shows why", namespace, name, namespace)
 	}
 	return pods[0], nil
 }

@@ -38,7 +38,7 @@ func (c *Cluster) InPod(ctx context.Context, namespace, name string, out, errOut
 	var exit *remote.ExitError
 	switch {
 	case strings.Contains(session.Stderr(), "usage: muster-node COMMAND"):
-		return fmt.Errorf("%s: its muster-node is of an earlier release: run `muster apply`", host)
+		return fmt.Errorf("%s: its muster-node is from an earlier release: run `muster apply`", host)
 	case errors.As(ended, &exit):
 		fmt.Fprint(errOut, exit.Stderr)
 		return fmt.Errorf("%s: %s ended with exit code %d", host, append(argv, "the capture")[0], exit.Code)

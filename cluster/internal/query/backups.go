@@ -70,6 +70,6 @@ func (b *Backup) KeyWarning(keys []age.Identity) string {
 	if !errors.Is(err, backup.ErrNoKey) {
 		return ""
 	}
-	return "the backup cannot be restored from here: " + err.Error() + ". --key names a key in another place. If no one has it, " +
+	return "the backup cannot be restored from here: " + err.Error() + ". --key names a key in another place. If the key is lost, " +
 		"list your public key in `backup.recipients`, then run `muster apply` and `muster backup create`"
 }

@@ -13,7 +13,7 @@ import (
 const HedgingDelay = 3 * time.Second
 
 // errNoneAsked is the error if no host can be asked.
-var errNoneAsked = errors.New("no host that could answer is reached")
+var errNoneAsked = errors.New("none of the hosts that could answer is reachable")
 
 // First returns the first answer to a question that any of the hosts can answer.
 // It asks one host, and the next one when that returns an error or takes longer than

@@ -66,7 +66,7 @@ func FromNode(ctx context.Context, r Runner, host, command string, v any) error 
 	case errors.As(err, &exit) && exit.Code == CommandNotFound:
 		return errors.New("there is no cluster on it")
 	case errors.As(err, &exit):
-		return errors.New("its muster-node is of an earlier release: run `muster apply`")
+		return errors.New("its muster-node is from an earlier release: run `muster apply`")
 	}
 	return err
 }

@@ -18,7 +18,7 @@ var stepReasons = map[step.Reason]string{
 	step.ReasonMembers:  "has changed the members of the cluster or their networks: `muster remove HOST` takes a host out; for other changes " + ApplyAgain,
 	step.ReasonKeys:     "has written a file with a key, a password or what looks like one, and former ones are not kept: " + ApplyAgain,
 	step.ReasonPrograms: "has replaced a program, which may have converted its data: run `muster apply --bundle BUNDLE` with the former bundle, and the muster of its release",
-	step.ReasonAddons:   "has changed which objects add-ons have, and these may have data: use `muster addons enable` or `muster addons disable`",
+	step.ReasonAddons:   "has added or removed objects of add-ons, which may hold data: use `muster addons enable` or `muster addons disable`",
 	step.ReasonVersion:  "has changed which version the API server emulates, and it may have written data of the newer one: `muster rollback` returns from an upgrade that is not accepted",
 	step.ReasonData:     "has created an object whose deletion deletes pods or data: " + ApplyAgain,
 }
@@ -27,7 +27,7 @@ var stepReasons = map[step.Reason]string{
 func NotUndoable(h step.Undoable) string {
 	switch {
 	case h.Later != "":
-		return fmt.Sprintf("run %s came after it, and is not part of the same change: %s", h.Later, ApplyAgain)
+		return fmt.Sprintf("run %s came later, and is not part of the same change: %s", h.Later, ApplyAgain)
 	case h.Obstacle != nil:
 		return fmt.Sprintf("the step %q %s", h.Obstacle.Step, cmp.Or(stepReasons[h.Obstacle.Reason], "has no inverse: "+ApplyAgain))
 	case h.Missing != "":

@@ -30,6 +30,6 @@ func ListLosses(title string, losses []plan.Loss) string {
 
 // UnlistedWarning returns what to do about a host that the inventory lacks: it runs on, and no command looks after it.
 func UnlistedWarning(host string) string {
-	return fmt.Sprintf("%s is part of the cluster and not in the inventory: add it to the file again, and `muster remove %[1]s` takes it out of the cluster;"+
-		" if its machine will never answer, `muster remove --dead %[1]s` does", host)
+	return fmt.Sprintf("%s is part of the cluster and not in the inventory: to remove it, add it to the file again and run `muster remove %[1]s`;"+
+		" if its machine is gone for good, run `muster remove --dead %[1]s`", host)
 }

@@ -102,7 +102,7 @@ func TestInterrupted(t *testing.T) {
 	cancel()
 	var out, errOut strings.Builder
 	code := run(ctx, []string{"init", "-f", "nowhere"}, console.Streams{In: strings.NewReader(""), Out: &out, Err: &errOut})
-	if code != exit.Interrupted || out.String() != "" || !strings.Contains(errOut.String(), "the same command goes on from there") {
+	if code != exit.Interrupted || out.String() != "" || !strings.Contains(errOut.String(), "the same command resumes") {
 		t.Errorf("exit code %d, %q, %q", code, out.String(), errOut.String())
 	}
 }

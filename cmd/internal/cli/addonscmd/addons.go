@@ -146,14 +146,14 @@ func setAddons(s console.Streams, flags session.Flags, names []string, on bool) 
 	text := before
 	for _, name := range names {
 		if _, ok := catalogue.Find(name); !ok {
-			return fmt.Errorf("no add-on has the name %q: there are %s", name, strings.Join(catalogue.Names(), ", "))
+			return fmt.Errorf("unknown add-on %q: choose from %s", name, strings.Join(catalogue.Names(), ", "))
 		}
 		if text, err = inventory.SetAddon(text, inventoryfile.Dir(flags.File), name, on); err != nil {
 			return fmt.Errorf("%s: %w", flags.File, err)
 		}
 	}
 	if bytes.Equal(text, before) {
-		return s.Resultf("%s has it like that already: nothing was changed.", flags.File)
+		return s.Resultf("%s already has that setting: nothing was changed.", flags.File)
 	}
 	if err := inventoryfile.Replace(flags.File, text); err != nil {
 		return err
@@ -171,7 +171,7 @@ func setAddons(s console.Streams, flags session.Flags, names []string, on bool) 
 	says := fmt.Sprintf("%s is changed. Next: %s.", flags.File, next)
 	registry, needs := inv.Addon(catalogue.Registry)
 	if _, has := inv.Addon(catalogue.LocalPath); needs && !has && len(registry.Options["storageClass"]) == 0 {
-		says += "\n" + prose.Paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` before.")
+		says += "\n" + prose.Paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` first.")
 	}
 	_, needs = inv.Addon("vpa")
 	if _, has := inv.Addon("metrics-server"); needs && !has {

@@ -78,11 +78,11 @@ func (o *failoverOptions) move(ctx context.Context, c *session.Session, workflow
 		return err
 	}
 	if o.failover.Force { // the entry of the kubeconfig stays that of the cluster that serves
-		c.Say("Cluster %s runs at the second site, too. `muster kubeconfig -f %s --context drill` lets you in, and `muster reset -f %[2]s` ends it.", c.Inventory.Cluster, c.File)
+		c.Say("Cluster %s runs at the second site, too. `muster kubeconfig -f %s --context drill` gives you access, and `muster reset -f %[2]s` ends the drill.", c.Inventory.Cluster, c.File)
 		return nil
 	}
 	err = c.LogIn(ctx, o.failover.Kubeconfig)
-	c.Say("Cluster %s runs at the second site, and %s is its inventory now. Next: have clients use %s. `muster help second-site` has the way back.",
+	c.Say("Cluster %s runs at the second site, and %s is its inventory now. Next: point your clients at %s. `muster help second-site` describes the way back.",
 		c.Inventory.Cluster, c.File, c.Inventory.API.Endpoint)
 	return err
 }

@@ -131,7 +131,7 @@ func judgeStandby(inv inventory.Inventory, file string, hosts []cluster.Copies, 
 	}
 	for _, h := range hosts {
 		if h.Joined {
-			st.Problems = append(st.Problems, fmt.Sprintf("%s: it is part of cluster %s, which runs at this site: `muster status` shows how it is", h.Host, name))
+			st.Problems = append(st.Problems, fmt.Sprintf("%s: it is part of cluster %s, which runs at this site: `muster status` shows its state", h.Host, name))
 			continue
 		}
 		if h.Problem != "" {

@@ -112,7 +112,7 @@ func checkReproducible(ctx context.Context, s console.Streams, settings build.Op
 	for _, r := range results {
 		fmt.Fprintf(s.Out, "%s/%s: %s\n", r.Artifact, r.File, r.First)
 		if r.First != r.Second {
-			errs = append(errs, fmt.Errorf("%s/%s: sha256 %s once, %s again: its build depends on time or place", r.Artifact, r.File, r.First, r.Second))
+			errs = append(errs, fmt.Errorf("%s/%s: sha256 %s in the first build and %s in the second: the build is not reproducible", r.Artifact, r.File, r.First, r.Second))
 		}
 	}
 	return errors.Join(errs...)

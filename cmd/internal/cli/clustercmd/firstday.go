@@ -105,7 +105,7 @@ func describeThisMachine(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	if m.Kubernetes == "muster" {
-		return nil, errors.New("this machine is in a cluster already: name its inventory with --file; a control plane has a copy in " + templates.InventoryPath)
+		return nil, errors.New("this machine is already in a cluster: name its inventory with --file; a control plane has a copy in " + templates.InventoryPath)
 	}
 	d := machines.Draft("local", []machines.Machine{m})
 	if len(d.Hosts[0].Address) == 0 {

@@ -61,7 +61,7 @@ func (o *planOptions) run(ctx context.Context, c *session.Session, hosts []strin
 	switch {
 	case o.to.file == "" || err != nil:
 	case f.Obstacle != nil:
-		c.Warn("the plan is not saved, as it cannot be applied")
+		c.Warn("the plan was not saved, because it cannot be applied")
 	default:
 		err = savePlan(c, f, o.goal, o.to.file)
 	}

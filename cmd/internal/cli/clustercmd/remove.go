@@ -93,12 +93,12 @@ func explainKnownKeys(c *session.Session, rotating bool) {
 	if rotating {
 		abort = "  muster certs rotate-ca --abort               # it knows the new CA keys, too\n"
 	}
-	c.Say("a control plane knows the keys of the cluster; if others may have read them, replace them:")
+	c.Say("a control plane holds the keys of the cluster; if others may have read them, replace them:")
 	fmt.Fprint(c.People, abort+
 		"  muster secrets rotate\n"+
 		"  muster certs rotate-ca --service-accounts\n"+
 		"  muster kubeconfig                            # and those of other people\n"+
-		"and an hour later, as all hosts trust the former CAs until then:\n"+
+		"and an hour later, because all hosts trust the former CAs until then:\n"+
 		"  muster certs rotate-ca --until drop\n")
 }
 

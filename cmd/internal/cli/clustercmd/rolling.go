@@ -131,7 +131,7 @@ func stopped(e cluster.Rollout, again string) error {
 			text.WriteString("; it takes no new pods")
 		}
 	}
-	fmt.Fprintf(&text, "\n  next: correct the cause, and go on with the hosts that are left:\n    %s", again)
+	fmt.Fprintf(&text, "\n  next: correct the cause, and continue with the remaining hosts:\n    %s", again)
 	if len(cordoned) > 0 {
 		text.WriteString("\n  or return to service as it is:")
 	}

@@ -67,7 +67,7 @@ func savedPlan(c *session.Session, args []string) (*saved.Plan, error) {
 		case err != nil:
 			return nil, err
 		case len(args) > 1:
-			return nil, fmt.Errorf("%s is a saved plan, which has its hosts: name nothing else with it", arg)
+			return nil, fmt.Errorf("%s is a saved plan, which already names its hosts: remove the other arguments", arg)
 		}
 		return &p, nil
 	}

@@ -47,7 +47,7 @@ func (o *undoOptions) run(ctx context.Context, c *session.Session, _ []string) e
 			c.Say("%s", render.DescribeRun(r))
 		}
 		if len(steps.Tasks) == 0 {
-			c.Say("Nothing of this is left to undo.")
+			c.Say("Nothing is left to undo.")
 		}
 		fmt.Fprint(c.Out, render.Changes(steps, true, console.Columns(c.Out)))
 	})

@@ -51,7 +51,7 @@ func NewUpgradeCommand() *cobra.Command {
 
 func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []string) error {
 	if slices.Contains(args, "") {
-		return errors.New("the version is empty: omit the argument for that of the inventory")
+		return errors.New("the version is empty: omit the argument to use the inventory's version")
 	}
 	o.version.To, o.version.Ignore = strings.Join(args, ""), o.Ignore
 	r, err := c.Upgrade(ctx, o.version)
@@ -61,7 +61,7 @@ func (o *upgradeOptions) run(ctx context.Context, c *session.Session, args []str
 	case r.Before.Upgrades(c.Inventory):
 		c.Say("Cluster %s has Kubernetes %s. `muster rollback` undoes that.", c.Inventory.Cluster, c.Inventory.Kubernetes)
 		if r.Before.NeedsAcceptance(c.Inventory) {
-			c.Say("Accept the new minor version once all works: `muster apply --accept-upgrade`.")
+			c.Say("Accept the new minor version once everything works: `muster apply --accept-upgrade`.")
 		}
 	default:
 		c.Say("Cluster %s has Kubernetes %s already. `muster bundle versions` lists the versions.", c.Inventory.Cluster, c.Inventory.Kubernetes)
@@ -110,7 +110,7 @@ func (o *rollbackOptions) run(ctx context.Context, c *session.Session, _ []strin
 	o.version.Ignore = o.Ignore
 	r, err := c.Rollback(ctx, o.version)
 	if err = c.Report(r, err); r.Done && c.Inventory.Kubernetes != wanted {
-		c.Say("Set `kubernetes: %s` in %s: the next `muster apply` upgrades to %s again otherwise.", c.Inventory.Kubernetes, c.File, wanted)
+		c.Say("Set `kubernetes: %s` in %s, or the next `muster apply` upgrades to %s again.", c.Inventory.Kubernetes, c.File, wanted)
 	}
 	return err
 }

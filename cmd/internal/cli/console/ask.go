@@ -56,7 +56,7 @@ func ask(ctx context.Context, question string, read func(*os.File) ([]byte, erro
 	}
 	tty, err := os.OpenFile(terminalPath, os.O_RDWR, 0)
 	if err != nil {
-		return nil, errors.New("there is no terminal to ask on: run the command in one")
+		return nil, errors.New("muster has to ask a question: run the command in a terminal")
 	}
 	before, err := term.GetState(int(tty.Fd()))
 	if err != nil {
@@ -100,7 +100,7 @@ func (s Streams) Typed(ctx context.Context, question, want string) error {
 		return cluster.ErrNothingChanged
 	case line := <-answer:
 		if line != want {
-			return errors.New("not confirmed; nothing was changed (--yes goes without asking)")
+			return errors.New("not confirmed; nothing was changed (--yes skips the question)")
 		}
 	}
 	return nil

@@ -76,7 +76,7 @@ func (o *benchNetworkOptions) run(ctx context.Context, c *session.Session, nodes
 	}
 	for _, p := range b.Paths {
 		if p.Problem != "" {
-			return errors.New("not every path could be measured; `muster test connectivity` has more about connections that fail")
+			return errors.New("not every path could be measured; `muster test connectivity` explains connections that fail")
 		}
 	}
 	return nil

@@ -65,7 +65,7 @@ func (o *testConnectivityOptions) run(ctx context.Context, c *session.Session, h
 	case len(hosts) == 1:
 		return errors.New("a connection has two ends: name at least two hosts, or none for all")
 	case o.peers < 0:
-		return errors.New("--peers is a number of nodes: 0 is the usual one")
+		return errors.New("--peers must be a number of nodes, or 0 for the default")
 	}
 	if _, err := c.Hosts(hosts); err != nil {
 		return err

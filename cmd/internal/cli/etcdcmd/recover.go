@@ -36,10 +36,10 @@ func (o *recoverOptions) run(ctx context.Context, c *session.Session, hosts []st
 	if !r.Done {
 		return c.ReportLoss(r, nil, err)
 	}
-	c.Say("etcd on %s is a cluster of its own", g.Host)
+	c.Say("etcd on %s now runs as a one-member cluster", g.Host)
 	recovery, err := c.Etcd().Recovery(ctx, g.Host)
 	if err == nil && recovery.Former != "" {
-		c.Say("its data from before are in %s on %s: delete them when nothing is missing", recovery.Former, g.Host)
+		c.Say("a copy of the old data is in %s on %s: delete it when you are sure that nothing is missing", recovery.Former, g.Host)
 	}
 	for _, name := range g.Lost(c.Cluster, r.Before) {
 		c.Say("next: muster replace %s", name)

@@ -73,7 +73,7 @@ type PreflightError struct {
 func (e *PreflightError) Error() string {
 	changed := "nothing was changed"
 	if e.Fixed {
-		changed = "muster has put aside what it could"
+		changed = "muster has moved aside what it could"
 	}
 	return fmt.Sprintf("%s failed; %s (--ignore CHECK turns one into a warning)", prose.Plural(e.Errors, "check"), changed)
 }

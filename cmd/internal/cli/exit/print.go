@@ -55,9 +55,9 @@ func remedyFor(e *plan.Error) string {
 		unit, _, _ = strings.Cut(e.Evidence[0], ":")
 	}
 	if unit == "" || strings.Contains(unit, " ") { // it is no line of a unit's journal
-		return "correct the cause and run the same command again: it goes on from here"
+		return "correct the cause and run the same command again to resume"
 	}
-	return fmt.Sprintf("the lines above are from host %s (journalctl -u %s has more); correct the cause and run the same command again: it goes on from here",
+	return fmt.Sprintf("the lines above are from host %s (see journalctl -u %s); correct the cause and run the same command again to resume",
 		e.Host, unit)
 }
 
@@ -108,7 +108,7 @@ func LastWord(err error) string {
 	case errors.Is(err, cluster.ErrNothingChanged):
 		return cluster.ErrNothingChanged.Error()
 	}
-	return "what was done stays; the same command goes on from there"
+	return "completed steps are kept; the same command resumes"
 }
 
 // PrintStuck is the last line of a command that did not end by itself.

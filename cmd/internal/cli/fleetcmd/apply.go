@@ -84,7 +84,7 @@ func (o *fleetApplyOptions) run(ctx context.Context, s console.Streams, paths []
 		return r.rollout(ctx) // which checks whether all are healthy
 	}
 	if !o.yes {
-		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to go on: ", len(pending), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
+		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to continue: ", len(pending), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
 		if err := s.Typed(ctx, question, "yes"); err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func (r *fleetRun) warn(plans []fleet.Answer[fleet.Preview]) {
 		fmt.Fprint(r.Err, prose.Wrap("", "warning: "+e.Error()))
 	}
 	if len(names) > 0 && len(names) < len(plans) {
-		fmt.Fprint(r.Err, prose.Wrap("", fmt.Sprintf("warning: the rollout will stop there unless that is solved before. --skip %s continues without it", strings.Join(names, ","))))
+		fmt.Fprint(r.Err, prose.Wrap("", fmt.Sprintf("warning: the rollout will stop there unless you solve that first. --skip %s continues without it", strings.Join(names, ","))))
 	}
 }
 

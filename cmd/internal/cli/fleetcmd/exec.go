@@ -96,7 +96,7 @@ func (o *fleetExecOptions) check(s console.Streams, paths []string) ([]fleet.Clu
 			return nil, fmt.Errorf("read the input of the command: %w", err)
 		}
 		if len(o.input) > maxInput {
-			return nil, fmt.Errorf("the input of the command has more than %d MiB: copy it to the hosts by another way", maxInput>>20)
+			return nil, fmt.Errorf("the command's input is larger than %d MiB: copy it to the hosts in another way", maxInput>>20)
 		}
 	}
 	return clusters, nil

@@ -109,7 +109,7 @@ func (r *fleetRun) Ended(one fleet.Result) {
 // Settles is explained at fleet.Events.
 func (r *fleetRun) Settles(next fleet.Wave) {
 	r.progress.Does(fmt.Sprintf("wave %s begins at %s", next.Name, time.Now().Add(r.flags.settle).Format(time.TimeOnly)))
-	r.progress.Line(fmt.Sprintf("all healthy; wave %s begins in %s if that is still so", next.Name, r.flags.settle))
+	r.progress.Line(fmt.Sprintf("all healthy; wave %s begins in %s if they stay healthy", next.Name, r.flags.settle))
 }
 
 // errors returns why the rollout has stopped, or nil.
@@ -125,7 +125,7 @@ func (r *fleetRun) errors(ctx context.Context, out fleet.Outcome) error {
 	}
 	stopped := r.stoppedText(out)
 	if ctx.Err() != nil {
-		return &fleetError{append(all.errs, &exit.InterruptedError{Text: stopped + below("next: run the same command again: it continues there")}), exit.Interrupted}
+		return &fleetError{append(all.errs, &exit.InterruptedError{Text: stopped + below("next: run the same command again to resume")}), exit.Interrupted}
 	}
 	all.errs = append(all.errs, errors.New(stopped+below("next: correct the cause, and run the same command again: it continues with the clusters that are left. "+
 		"--skip "+strings.Join(failed, ",")+" leaves out what has failed")))

@@ -184,7 +184,7 @@ func isFree(file string) error {
 		return nil
 	}
 	if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s exists already, and is not overwritten: name another file with --file", file)
+		return fmt.Errorf("%s already exists, and is not overwritten: name another file with --file", file)
 	}
 	return nil
 }

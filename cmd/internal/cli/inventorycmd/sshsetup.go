@@ -225,7 +225,7 @@ func installed(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &auth):
-		return fmt.Errorf("the key is in ~%s/.ssh/authorized_keys now, and sshd does not go by it: look at AuthorizedKeysFile and PubkeyAuthentication in sshd_config there: %w",
+		return fmt.Errorf("the key is in ~%s/.ssh/authorized_keys now, but sshd does not accept it: check AuthorizedKeysFile and PubkeyAuthentication in sshd_config there: %w",
 			auth.User, err)
 	}
 	return fmt.Errorf("your key is installed, and this is left to do: %w", err)

@@ -118,7 +118,7 @@ func WriteDriftMetrics(path string, all []cluster.Drift) error {
 		{Name: "muster_drift_hosts", Help: "Hosts that differ from the inventory."},
 		{Name: "muster_drift_unchecked_hosts", Help: "Hosts that could not be compared completely."},
 		{Name: "muster_drift_check_timestamp_seconds", Help: "When the comparison began."},
-		{Name: "muster_drift_steps", Help: "Differences of a host that has any."},
+		{Name: "muster_drift_steps", Help: "Number of differences, for each host that has any."},
 	}
 	for _, d := range all {
 		for i, value := range []int64{int64(len(d.Drifted)), int64(len(d.Unknown)), d.Time.Unix()} {

@@ -138,7 +138,7 @@ func printRun(out io.Writer, h historyJSON) error {
 		}
 	}
 	if r.Shortened {
-		fmt.Fprintln(&text, "The record lacks tasks, as it has reached its limit of size.")
+		fmt.Fprintln(&text, "Some tasks are missing, because the record reached its size limit.")
 	}
 	_, err := io.WriteString(out, prose.Fold(text.String(), console.Columns(out)))
 	return err

@@ -126,7 +126,7 @@ func vulnerabilityRemedy(v cluster.Vulnerability) string {
 		steps = append(steps, "`muster apply` installs the bundle's programs, which do not have it")
 	}
 	if in(cluster.BundleWithout) {
-		steps = append(steps, "update the programs that the bundle does not have with what has installed them")
+		steps = append(steps, "update programs that are not in the bundle with the tool that installed them")
 	}
 	return strings.Join(steps, "; ")
 }

@@ -31,7 +31,7 @@ func TestPrintVulnerabilities(t *testing.T) {
 				program("/opt/cni/bin/calico", cluster.BundleWithout, "w-1"), program("/opt/muster/bin/kubernetes", cluster.BundleVulnerable, "cp-1", "w-1")),
 			one("GO-2026-0003", "example.org/library", "v0.1.0", "", program("/coredns", cluster.BundleVulnerable, "cp-1")),
 		},
-		Unknown: []cluster.UnknownHost{{Host: "w-2", Problem: "its muster-node is of an earlier release: run `muster apply`"}},
+		Unknown: []cluster.UnknownHost{{Host: "w-2", Problem: "its muster-node is from an earlier release: run `muster apply`"}},
 	}
 	var out bytes.Buffer
 	if err := printVulnerabilities(&out, v); err != nil {
