@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -17,7 +18,7 @@ import (
 // from being restarted in any case.
 func Disruption(s State, p plan.Plan) string {
 	up, all, silent := query.Voters(s.Members)
-	down := union(p.Slots[plan.ControlPlane].Down, silent)
+	down := slices.DeleteFunc(union(p.Slots[plan.ControlPlane].Down, silent), s.isPlainWorker)
 	about := func(t plan.Task) bool { return t.Lane == plan.ControlPlane && !slices.Contains(down, t.About()) }
 	if len(down) == 0 || !slices.ContainsFunc(p.Tasks, about) {
 		return ""
@@ -44,4 +45,12 @@ func Disruption(s State, p plan.Plan) string {
 		return fmt.Sprintf("%s: run `muster apply %s` first", text, strings.Join(down, " "))
 	}
 	return fmt.Sprintf("%s: this run repairs %s first", text, who)
+}
+
+// isPlainWorker reports whether a host is a Ready node that has never been a control plane or an etcd member. If it
+// gains such a role, its lane counts it as down, although nothing has failed.
+func (s State) isPlainWorker(host string) bool {
+	f, asked := s.Facts[host]
+	member := slices.ContainsFunc(s.Members, func(m etcd.Member) bool { return m.Name == host })
+	return asked && s.Nodes[host].Ready() && !f.Served && !f.Database && !member
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
@@ -108,6 +109,7 @@ func TestDisruption(t *testing.T) {
 			want: "etcd has 2 of 3 members and needs 2, and a restart of another one would leave 1: start cp-3 first"},
 		"a control plane has a new disk": {members: members(), down: []string{"cp-3"}, tasks: all[:2], empty: "cp-3",
 			want: "cp-3 is down, and no other control plane is restarted until it is back: run `muster replace cp-3` next"},
+		"a worker gains a role":                     {members: members(), down: []string{"w-1"}, tasks: append(all[:3:3], task("w-1"))},
 		"only the member that is down is restarted": {members: members("cp-3"), tasks: all[2:]},
 		"only workers are restarted":                {members: members("cp-3"), tasks: []plan.Task{{Host: "w-1", Lane: plan.Workers}}},
 		"an API server is down": {members: members(), down: []string{"cp-2"}, tasks: all,
@@ -115,6 +117,9 @@ func TestDisruption(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := cluster.State{Members: c.members, Facts: map[string]facts.Facts{"cp-1": {Cluster: "demo"}, "cp-2": {Cluster: "demo"}, "cp-3": {Cluster: "demo"}}}
+			var worker diagnose.Node
+			worker.Status.Conditions = []diagnose.NodeCondition{{Type: "Ready", Status: "True"}}
+			s.Nodes, s.Facts["w-1"] = map[string]diagnose.Node{"w-1": worker}, facts.Facts{Cluster: "demo"}
 			s.Facts[c.empty] = facts.Facts{}
 			delete(s.Facts, c.away)
 			p := plan.Plan{Tasks: c.tasks, Slots: map[plan.Lane]plan.Slots{plan.ControlPlane: {Max: 1, Down: c.down}}}
