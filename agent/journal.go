@@ -466,7 +466,7 @@ func copyFile(from, to string) error {
 		return err
 	}
 	if !info.Mode().IsRegular() { // reading a pipe may never end
-		return fmt.Errorf("%s is no regular file and cannot be kept on another file system: move it away", from)
+		return fmt.Errorf("%s is not a regular file, and cannot be kept on another file system: move it away", from)
 	}
 	in, err := os.Open(from)
 	if err != nil {

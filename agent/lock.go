@@ -138,7 +138,7 @@ func (e *HeldError) waiting(operator string) string {
 	if e.ends() {
 		return fmt.Sprintf("%s has left this host in the middle of a step: waiting for the step to end", strings.TrimSuffix(who, ending))
 	}
-	return fmt.Sprintf("%s is at work on this host: waiting for it to end", who)
+	return fmt.Sprintf("%s is changing this host: waiting for it to end", who)
 }
 
 // acquire takes the lock, or returns a HeldError with its holder.

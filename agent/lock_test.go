@@ -79,7 +79,7 @@ func TestLockOfOthers(t *testing.T) {
 	other := &testHost{World: h.World, kernel: h.kernel}
 	other.open()
 	err := lockAs(t, other.dial(), "bert@train", func(text string) {
-		if !strings.HasPrefix(text, "anna@desk since ") || !strings.HasSuffix(text, " is at work on this host: waiting for it to end") {
+		if !strings.HasPrefix(text, "anna@desk since ") || !strings.HasSuffix(text, " is changing this host: waiting for it to end") {
 			t.Errorf("said %q", text)
 		}
 	})

@@ -61,7 +61,7 @@ func open(r io.Reader, identities []age.Identity) (*Archive, error) {
 	case len(begin) == 0:
 		return nil, errors.New("it is empty")
 	case !strings.HasPrefix(magic, string(begin)):
-		return nil, errors.New("it is not a backup: it does not begin as a file that is encrypted by age")
+		return nil, errors.New("it is not a backup: it is not encrypted with age")
 	case err != nil:
 		return nil, errors.New("it was cut off")
 	}

@@ -64,7 +64,7 @@ func TestCheckSignature(t *testing.T) {
 	sign("file")
 	refused("a signature for another purpose", "since it was signed", key)
 	sign(bundle.SignatureNamespace)
-	refused("another key", "none of the accepted ones", other)
+	refused("another key", "not one of the accepted keys", other)
 	if err := b.CheckSignature([]string{other, key}); err != nil {
 		t.Error(err)
 	}

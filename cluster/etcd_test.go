@@ -43,7 +43,7 @@ func (d *database) Run(ctx context.Context, host string, argv ...string) ([]byte
 	case "defrag -o json", "defrag --force -o json":
 		return []byte(`{"done": ["defragmented cp-2"]}`), &remote.ExitError{Cmd: "muster-etcd", Code: 1, Stderr: "cp-1 does not answer"}
 	}
-	return nil, &remote.ExitError{Cmd: "muster-etcd", Code: 1, Stderr: "cp-9 is no member of this cluster"}
+	return nil, &remote.ExitError{Cmd: "muster-etcd", Code: 1, Stderr: "cp-9 is not a member of this cluster"}
 }
 
 // A host that hangs or is down delays an answer only for a short time.
@@ -114,7 +114,7 @@ func TestEtcdCommands(t *testing.T) {
 	if w, err := e.WhatIfRemoved(t.Context(), "cp-1"); err != nil || w.Allowed || w.Reason != "start cp-3 first" {
 		t.Errorf("a refusal: %+v, %v", w, err)
 	}
-	if _, err := e.WhatIfRemoved(t.Context(), "cp-9"); err == nil || !strings.Contains(err.Error(), "cp-9 is no member") {
+	if _, err := e.WhatIfRemoved(t.Context(), "cp-9"); err == nil || !strings.Contains(err.Error(), "cp-9 is not a member") {
 		t.Errorf("an unknown member: %v", err)
 	}
 	if done, err := e.Defragment(t.Context(), true); err == nil || len(done.Done) != 1 {

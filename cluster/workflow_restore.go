@@ -83,7 +83,7 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 // joinOthers has the other hosts join a cluster that was restored from a state. It takes the control planes
 // that could not be reached out of Inventory, for the rest of the workflow.
 func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string) (Result, error) {
-	c.note("the cluster has the state of the backup; the other hosts join it")
+	c.note("the backup is restored; the other hosts now join the cluster")
 	rest, absent := c.WithoutAbsent(before)
 	c.Inventory = rest.Inventory
 	r, err := c.applyRestored(ctx, ignore)

@@ -177,7 +177,7 @@ func (s *spreader) address(v value) {
 		s.texts[n] = texts
 		first = texts[0]
 		if _, err := netip.ParseAddr(texts[len(texts)-1]); err != nil && len(s.faults) == 0 {
-			s.fault(v, s.asRange(first), "%s is no address", texts[len(texts)-1])
+			s.fault(v, s.asRange(first), "%s is not a valid address", texts[len(texts)-1])
 		}
 		return
 	}

@@ -128,7 +128,7 @@ func unreachable(err error) bool {
 }
 
 // ErrNotRun is the error of tasks that were not started.
-var ErrNotRun = errors.New("not run, because what it needs failed or the run was ended")
+var ErrNotRun = errors.New("not run, because a task that it depends on failed or the run was stopped")
 
 // Run executes the plan. After a failure it continues with the tasks that do not depend
 // on the failed one, as long as their lane has a free slot. The error joins one *Error

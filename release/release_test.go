@@ -74,7 +74,7 @@ func TestCheckRefuses(t *testing.T) {
 		"no files": {change: func(dir string) error {
 			return errors.Join(os.Remove(filepath.Join(dir, "muster-linux-amd64")), os.Remove(filepath.Join(dir, "muster-linux-arm64")))
 		}, want: "none of the files"},
-		"another key": {change: func(string) error { return nil }, keys: otherKeys, want: "none of the accepted ones"},
+		"another key": {change: func(string) error { return nil }, keys: otherKeys, want: "not one of the accepted keys"},
 		"no key":      {change: func(string) error { return nil }, keys: []string{}, want: "without the public key"},
 	} {
 		dir, keys := newRelease(t)

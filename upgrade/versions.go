@@ -64,7 +64,7 @@ func ParseAPIServer(host string, answer []byte) (Component, error) {
 func minor(release string) (int, error) {
 	v, err := version.ParseGeneric(release)
 	if err != nil || v.Major() != 1 || v.Minor() > 1000 {
-		return 0, fmt.Errorf("%q is no version of Kubernetes 1", release)
+		return 0, fmt.Errorf("%q is not a Kubernetes 1.x version", release)
 	}
 	return int(v.Minor()), nil
 }

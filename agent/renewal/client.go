@@ -82,7 +82,7 @@ func (u upstream) client(r pki.Request) (*http.Client, error) {
 		return nil, fmt.Errorf("%s: %w", inPKI(r.CertFile()), err)
 	}
 	if now := u.host.Now(); now.After(pair.Leaf.NotAfter) {
-		return nil, fmt.Errorf("it has expired, so it proves nothing to the control planes: run `muster apply %s`", u.name)
+		return nil, fmt.Errorf("it has expired, so the control planes do not accept it for a renewal: run `muster apply %s`", u.name)
 	}
 	trusted, err := roots(u.host, r.CA)
 	if err != nil {

@@ -105,7 +105,7 @@ func (r Renewer) unit(ctx context.Context, u step.Unit) error {
 	}
 	restarts, err := u.Restarts(ctx, r.Host, nil)
 	if err == nil && restarts {
-		r.Logf("%s is restarted, as it reads its certificate only then", u.Name)
+		r.Logf("%s is restarted, because it reads its certificate only at startup", u.Name)
 		err = u.Do(ctx, r.Host)
 	}
 	if err != nil {

@@ -108,7 +108,7 @@ func (f Fetcher) list(ctx context.Context, answers []Answer) []found {
 			switch {
 			case !e.Restorable:
 			case e.Created.After(latest): // it would hide all that follow
-				answers[i].Problem = fmt.Sprintf("%s is of the future: correct the clock of %s, and delete the backup there", e.Backup.Name, answers[i].Name)
+				answers[i].Problem = fmt.Sprintf("%s is dated in the future: correct the clock of %s, and delete the backup there", e.Backup.Name, answers[i].Name)
 			default:
 				all = append(all, found{e, i})
 			}

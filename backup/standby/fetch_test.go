@@ -153,7 +153,7 @@ func TestBackupsOfTheFuture(t *testing.T) {
 	s := newSites(t, "cp-1")
 	s.makes("cp-1", -time.Hour, true)
 	s.makes("cp-1", time.Hour, true)
-	if run := s.fetches("22-11:00", "no control plane"); !strings.Contains(run.Sources[0].Problem, "is of the future: correct the clock of cp-1") {
+	if run := s.fetches("22-11:00", "no control plane"); !strings.Contains(run.Sources[0].Problem, "is dated in the future: correct the clock of cp-1") {
 		t.Errorf("%+v", run)
 	}
 }

@@ -78,7 +78,7 @@ func (r Report) Problems(now time.Time) []string {
 	if e := r.Newest(); e == nil {
 		all = append(all, "there is no copy that can be restored")
 	} else if now.Sub(e.Created) > allowed {
-		all = append(all, fmt.Sprintf("the newest copy is of %s, and maxAge is %s", e.Created.UTC().Format("2006-01-02 15:04 MST"), allowed))
+		all = append(all, fmt.Sprintf("the newest copy is from %s, and maxAge is %s", e.Created.UTC().Format("2006-01-02 15:04 MST"), allowed))
 	}
 	all = slices.Concat(all, r.FetchProblems(), r.unreadable())
 	if r.LastTest != nil && r.LastTest.Problem != "" {

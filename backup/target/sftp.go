@@ -70,7 +70,7 @@ func dial(ctx context.Context, c backup.SFTP) (*ssh.Client, error) {
 		User: c.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, offered ssh.PublicKey) error {
 			if !slices.Contains(keys, string(offered.Marshal())) {
-				return fmt.Errorf("the host has the key %s, which is none of hostKeys", strings.TrimSpace(string(ssh.MarshalAuthorizedKey(offered))))
+				return fmt.Errorf("the host has the key %s, which is not in hostKeys", strings.TrimSpace(string(ssh.MarshalAuthorizedKey(offered))))
 			}
 			return nil
 		},

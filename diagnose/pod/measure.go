@@ -163,7 +163,7 @@ func (m *measurement) connect(ctx context.Context, to netip.AddrPort) (*net.TCPC
 	}
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
-		return nil, errors.Join(errors.New("it is no connection of TCP"), conn.Close())
+		return nil, errors.Join(errors.New("it is not a TCP connection"), conn.Close())
 	}
 	return tcp, tcp.SetLinger(0)
 }

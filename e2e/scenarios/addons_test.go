@@ -121,7 +121,7 @@ func (u *user) refused(t *testing.T, want string, args ...string) {
 func (u *user) foreignObject(t *testing.T) {
 	const object = "serviceaccounts/metrics-server"
 	u.kubectl(t, "create", "serviceaccount", "metrics-server", kubeSystem)
-	u.refused(t, "muster has not created: "+object, "apply")
+	u.refused(t, "muster did not create: "+object, "apply")
 	if made := u.kubectl(t, "get", "deployment/metrics-server", kubeSystem, "--ignore-not-found"); made != "" {
 		t.Fatalf("after the refusal there is %s", made)
 	}

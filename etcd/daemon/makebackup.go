@@ -35,7 +35,7 @@ func lock(dir string) (unlock func(), err error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("lock %s: %w: another run works there: try again once it has ended", dir, err)
+		return nil, fmt.Errorf("lock %s: %w: another run is using it: try again once it has ended", dir, err)
 	}
 	entries, err := f.ReadDir(-1)
 	for _, e := range entries {

@@ -101,20 +101,20 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 
 	whatIf := group("what-if", "Say what a change would mean, and change nothing")
 	whatIf.AddCommand(c.asks("remove NAME", "What if a member were removed?", askTimeout, c.whatIfRemoved),
-		c.asks("recover", "Could the local member go on alone?", askTimeout, c.whatIfRecovered))
-	defrag := c.asks("defrag", "Give free space of the databases back, the leader's last", defragTimeout, c.defragment)
+		c.asks("recover", "Check whether the local member could continue alone", askTimeout, c.whatIfRecovered))
+	defrag := c.asks("defrag", "Defragment the databases of all members, the leader's last", defragTimeout, c.defragment)
 	defrag.Flags().BoolVar(&c.force, "force", false, "also where little would be gained")
 	root.AddCommand(
 		c.does("serve", "Run the member until SIGTERM", c.serve),
 		c.asks("health", "Ask the local member whether it can serve", askTimeout, c.health),
-		c.asks("members", "List the members of the cluster and how they are", askTimeout, c.members),
+		c.asks("members", "List the members of the cluster and their health", askTimeout, c.members),
 		c.asks("remove NAME", "Remove a member, by name, ID or peer URL, if the others keep a quorum", changeTimeout, c.remove),
-		c.asks("move-leader [NAME]", "Make NAME the leader, or anybody else than the local member", changeTimeout, c.moveLeader),
+		c.asks("move-leader [NAME]", "Make NAME the leader, or any member other than the local one", changeTimeout, c.moveLeader),
 		c.asks("rejoin", "Let the local member join again after its cluster removed it", changeTimeout, c.rejoin),
 		c.asks("recover", "Make the local member, which must not run, a cluster of its own after the others were lost", copyTimeout, c.recover),
 		defrag, whatIf,
 		c.asks("complete-upgrade", "Wait until all members have their data in this program's version, and cancel a downgrade", versionTimeout, c.completeUpgrade),
-		c.asks("prepare-downgrade MINOR", "Let the members convert their data for the minor version of etcd before", versionTimeout, c.prepareDowngrade),
+		c.asks("prepare-downgrade MINOR", "Have the members convert their data to the previous minor version of etcd", versionTimeout, c.prepareDowngrade),
 		c.reports(&cobra.Command{Use: "version", Short: "Print the version of etcd in this program", Args: arguments("version", ""), RunE: c.version}),
 		c.does("snapshot FILE", "Write a snapshot of the local member to a file, and test that it can be restored", snapshot),
 		c.asks("restore FILE", "Make the local member, which must not run, a new cluster with the data of a snapshot", copyTimeout, c.restore),

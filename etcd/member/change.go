@@ -91,7 +91,7 @@ func WhatIfRemoved(ctx context.Context, c etcd.Config, name string) (etcd.WhatIf
 	}
 	gone, found, err := find(list.Members, name)
 	if err == nil && !found {
-		err = fmt.Errorf("%s is no member of this cluster", name)
+		err = fmt.Errorf("%s is not a member of this cluster", name)
 	}
 	if err != nil {
 		return etcd.WhatIf{}, err

@@ -172,7 +172,7 @@ func checkSum(file string) (int64, error) {
 	case size == 0:
 		return 0, fmt.Errorf("snapshot %s is empty", file)
 	case size%sector != sha256.Size:
-		return 0, fmt.Errorf("snapshot %s was cut off, or is none: its %d bytes do not end with a checksum", file, size)
+		return 0, fmt.Errorf("snapshot %s is truncated, or is not a snapshot: its %d bytes do not end with a checksum", file, size)
 	}
 	sum := sha256.New()
 	if _, err := io.CopyN(sum, f, size-sha256.Size); err != nil {

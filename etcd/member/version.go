@@ -159,7 +159,7 @@ func stores(dir, minor string) error {
 		return nil
 	})
 	if err == nil && has != minor {
-		return membership.Refusal(fmt.Sprintf("it does not run, and has data of version %q: start it first, by `muster apply`", has))
+		return membership.Refusal(fmt.Sprintf("it does not run, and has data of version %q: start it first with `muster apply`", has))
 	}
 	return err
 }

@@ -108,7 +108,7 @@ func (c cluster) quorum() (Step, error) {
 		}
 	}
 	if v.all-lost < v.needed() {
-		return Step{}, refuse("%s, and %d of them lost their data: no quorum can come back; restore a backup", v, lost)
+		return Step{}, refuse("%s, and %d of them lost their data: the quorum cannot return; restore a backup", v, lost)
 	}
 	return Step{}, refuse("%s, and %d are needed for a quorum; start %s first", v, v.needed(), c.silent())
 }

@@ -144,7 +144,7 @@ func TestSentences(t *testing.T) {
 		"no quorum": {[]etcd.Member{one, member("cp-2", false), three}, all,
 			"3 voting members, 2 do not answer, and 2 are needed for a quorum; start cp-2 or cp-3 first"},
 		"quorum lost for good": {[]etcd.Member{one, member("cp-2", false)}, []membership.Host{host("cp-1", false), host("cp-2", true)},
-			"2 voting members, 1 does not answer, and 1 of them lost their data: no quorum can come back; restore a backup"},
+			"2 voting members, 1 does not answer, and 1 of them lost their data: the quorum cannot return; restore a backup"},
 		"shrink with one down": {[]etcd.Member{one, two, three}, []membership.Host{all[0], all[2]},
 			"3 voting members, 1 does not answer: removing cp-2 would leave 1 of 2, which is no quorum; start cp-3 first"},
 		"grow with one down": {[]etcd.Member{one, two, three}, append(slices.Clone(all), host("cp-4", true)),

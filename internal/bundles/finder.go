@@ -143,7 +143,7 @@ func (f Finder) OfThisRelease(b *bundle.Bundle) (_ *bundle.Bundle, note string) 
 func (f Finder) WithEtcd(path string) (_ *bundle.Bundle, note string, _ error) {
 	former, err := f.signed(bundle.Open(path))
 	if errors.Is(err, fs.ErrNotExist) { // the advice to build one would lead to the present etcd
-		err = fmt.Errorf("%s is no bundle: name the file or the directory of the one that the cluster had before the upgrade of etcd", path)
+		err = fmt.Errorf("%s is not a bundle: name the file or the directory of the bundle that the cluster had before the upgrade of etcd", path)
 	}
 	if err != nil {
 		return nil, "", err

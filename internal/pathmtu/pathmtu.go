@@ -18,7 +18,7 @@ import (
 func Interface(local net.Addr) (int, error) {
 	addr, ok := local.(*net.UDPAddr)
 	if !ok {
-		return 0, fmt.Errorf("%s is no address of UDP", local)
+		return 0, fmt.Errorf("invalid UDP address %s", local)
 	}
 	links, err := net.Interfaces()
 	if err != nil {

@@ -34,5 +34,5 @@ func Check(message, signature []byte, keys []string, namespace string) (fingerpr
 		}
 		return fingerprint, nil
 	}
-	return "", fmt.Errorf("signed with the key %s, which is none of the accepted ones", fingerprint)
+	return "", fmt.Errorf("signed with the key %s, which is not one of the accepted keys", fingerprint)
 }

@@ -45,7 +45,7 @@ func (r *reading) vagrant(text string, start int) error {
 		}
 		option := vagrantOption.FindStringSubmatch(line)
 		if option == nil || len(names) == 0 && !strings.EqualFold(option[1], "Host") {
-			r.Leave(fmt.Sprintf("line %d", number), "it is no option of SSH; is it a message of Vagrant?")
+			r.Leave(fmt.Sprintf("line %d", number), "it is not an SSH option; is it a message from Vagrant?")
 			continue
 		}
 		key, value := option[1], strings.Trim(trailingComment.ReplaceAllString(option[2], "$1"), `"`)

@@ -27,7 +27,7 @@ func (o Origin) Compare(now Origin) []Change {
 		}
 	}
 	flags := func(o Origin) string { return cmp.Or(strings.Join(o.Flags, " "), "none") }
-	differs(o.Cluster, now.Cluster, "the plan is for cluster %s, and the inventory is that of %s")
+	differs(o.Cluster, now.Cluster, "the plan is for cluster %s, and the inventory is for %s")
 	differs(o.Version, now.Version, "the plan was saved by muster %s, and this is %s")
 	differs(o.Bundle, now.Bundle, "the plan is for bundle %s, and this is %s")
 	differs(o.Inventory, now.Inventory, "the inventory file was edited: its SHA-256 was %.12s, and is %.12s")
@@ -84,7 +84,7 @@ func (p Plan) Rest(now Plan) Plan {
 func (s Step) compare(now Step) string {
 	switch {
 	case s.State != now.State:
-		return "its state could be read at only one of the two times"
+		return "its state could be read either then or now, but not both times"
 	case s.Wanted != now.Wanted:
 		return "it would have another result now"
 	case s.Present != now.Present:

@@ -59,7 +59,7 @@ func TestCompare(t *testing.T) {
 	}
 	for want, change := range map[string]func(*world){
 		"": func(*world) {},
-		"{the plan is for cluster demo, and the inventory is that of other []}": func(w *world) { w.origin.Cluster = "other" },
+		"{the plan is for cluster demo, and the inventory is for other []}": func(w *world) { w.origin.Cluster = "other" },
 		"{the plan was saved by muster 1, and this is 2 []}":                    func(w *world) { w.origin.Version = "2" },
 		"{the plan is for bundle a, and this is b []}":                          func(w *world) { w.origin.Bundle = "b" },
 		"{the inventory file was edited: its SHA-256 was 00, and is 11 []}":     func(w *world) { w.origin.Inventory = "11" },

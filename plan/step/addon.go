@@ -106,7 +106,7 @@ func (a AddonObjects) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	if len(foreign) > 0 {
-		return fmt.Errorf("add-on %s would overwrite objects that muster has not created: %s: switch it off, or uninstall what has created them. "+
+		return fmt.Errorf("add-on %s would overwrite objects that muster did not create: %s: disable the add-on, or uninstall the program that created them. "+
 			"`kubectl annotate OBJECT %s=true` hands an object over to muster", a.Addon, strings.Join(foreign, ", "), handedOver)
 	}
 	return recordAddon(ctx, h, a.As, a.Addon, append(have, missing...))
@@ -273,6 +273,6 @@ func (a AddonsOff) canDelete(ctx context.Context, h *host.Host, addon string) er
 	if err != nil || c == nil || c.Spec.StorageClassName != catalogue.LocalPath || c.Spec.VolumeName == "" {
 		return err
 	}
-	return fmt.Errorf("the data of add-on %s is in a volume of local-path, which deletes no files while it is switched off: "+
+	return fmt.Errorf("the data of add-on %s is in a local-path volume, and local-path deletes no files while it is disabled: "+
 		"run `muster addons enable local-path` and this command again", addon)
 }

@@ -103,7 +103,7 @@ func (d Drain) Explain(ctx context.Context, h *host.Host) []string {
 		}
 	}
 	if n, err := getNode(ctx, h, d.As, d.Node); err == nil && !n.ready() {
-		lines = append(lines, fmt.Sprintf("node %s is not Ready: pods end only when its kubelet ends them", d.Node))
+		lines = append(lines, fmt.Sprintf("node %s is not Ready: only its kubelet can stop its pods", d.Node))
 	}
 	return lines
 }
@@ -130,7 +130,7 @@ func (r refusal) String() string {
 		return r.budgets[0].Refusal()
 	}
 	if len(r.budgets) > 1 {
-		return fmt.Sprintf("it has %d budgets, and Kubernetes evicts only pods with one: delete %s or another", len(r.budgets), r.budgets[0])
+		return fmt.Sprintf("it matches %d PodDisruptionBudgets, and Kubernetes cannot evict a pod that matches more than one: delete %s or another one", len(r.budgets), r.budgets[0])
 	}
 	return r.answer.Error()
 }
@@ -207,7 +207,7 @@ func (r drainer) losses(left []eviction.Pod) error {
 	if len(all) == 0 {
 		return nil
 	}
-	return fmt.Errorf("pods would be lost: %s: save what is needed and delete them, or annotate them with %s, or go on without it by --delete-local-data and --delete-unmanaged",
+	return fmt.Errorf("pods would be lost: %s: save what is needed and delete them, or annotate them with %s, or pass --delete-local-data and --delete-unmanaged to give them up",
 		strings.Join(all, "; "), eviction.Safe)
 }
 

@@ -199,8 +199,8 @@ func TestDrainReportsObstacles(t *testing.T) {
 			}, drain.Timeout,
 		},
 		{
-			"two budgets", "shop/cart-1 cannot be evicted: it has 2 budgets, and Kubernetes evicts only pods with one: " +
-				"delete PodDisruptionBudget shop/cart or another",
+			"two budgets", "shop/cart-1 cannot be evicted: it matches 2 PodDisruptionBudgets, and Kubernetes cannot evict a pod that matches more than one: " +
+				"delete PodDisruptionBudget shop/cart or another one",
 			func(w world) { addBudget(w, "shop/cart", 0); addBudget(w, "shop/old", 0) }, 0,
 		},
 		{

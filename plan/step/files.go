@@ -152,7 +152,7 @@ func (f Files) saveFormer(h *host.Host) (map[string]List, error) {
 		}
 		back, err := present(h, file.Path, "")
 		if err != nil {
-			return nil, fmt.Errorf("replace %s: %w: it is a directory, or no text file of root up to 1 MiB: correct the path, or move that file away", file.Path, err)
+			return nil, fmt.Errorf("replace %s: %w: only a text file of up to 1 MiB that root owns can be replaced: correct the path, or move that file away", file.Path, err)
 		}
 		former[file.Path] = List{back}
 	}

@@ -48,7 +48,7 @@ func (n NoLocalVolumes) Do(ctx context.Context, h *host.Host) error {
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	return fmt.Errorf("volumes of local-path would be lost: %s: save what is needed, delete the claims "+
+	return fmt.Errorf("local-path volumes would be lost: %s: save what is needed, delete the claims "+
 		"(`kubectl delete pvc --wait=false -n NAMESPACE NAME`) and run the command again; `muster apply` then creates those of add-ons again. "+
 		"--delete-local-data continues without the data and keeps your own claims, whose pods do not start until you delete them", strings.Join(found, ", "))
 }

@@ -83,7 +83,7 @@ func (r Rollout) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if stalls, err := r.stalls(ctx, h); stalls || err != nil {
 		return stalls, err
 	}
-	return false, fmt.Errorf("%d of %d pods are of the new version", updated, all)
+	return false, fmt.Errorf("%d of %d pods have the new version", updated, all)
 }
 
 // volumeAway reports whether the volume of the pods is on a node that is down or in maintenance.

@@ -31,7 +31,7 @@ func (r Running) Within() time.Duration { return r.Timeout }
 // Done asks systemd once.
 func (r Running) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if shutsDown(ctx, h) {
-		return false, errors.New("the host shuts down: use --reboot for that, not the command")
+		return false, errors.New("the host is shutting down: use --reboot instead of a command that reboots")
 	}
 	stopped, err := r.stopped(ctx, h)
 	if len(stopped) > 0 {

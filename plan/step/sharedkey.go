@@ -83,7 +83,7 @@ func (s SharedKey) Do(ctx context.Context, h *host.Host) error {
 	block, _ := pem.Decode(have)
 	damaged := block == nil && s.belongs(cert, own, h)
 	if _, renewed := pki.CompareCAs(have, cert); err == nil && !damaged && !renewed && !bytes.Equal(have, cert) {
-		return fmt.Errorf("%s is of another cluster than the other control planes' %s: muster never replaces a CA by itself; `muster reset` this host first",
+		return fmt.Errorf("%s belongs to another cluster than the other control planes' %s: muster never replaces a CA by itself; `muster reset` this host first",
 			s.CertPath, s.CA.CertFile())
 	}
 	key, err := h.Upstream.SharedKey(ctx, s.CA)

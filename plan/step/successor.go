@@ -149,7 +149,7 @@ func (r drainer) nodeLost(ctx context.Context) error {
 	case r.lost.IsZero():
 		*r.lost = time.Now()
 	case time.Since(*r.lost) > lostTimeout:
-		return fmt.Errorf("the kubelet of %s does not report, so that its pods cannot end: start the machine or its kubelet, and run the same command again; "+
+		return fmt.Errorf("the kubelet of %s does not report, so its pods cannot be stopped: start the machine or its kubelet, and run the same command again; "+
 			"if the machine stays off, `muster maintenance %[1]s on --dead` moves its pods", r.Node)
 	}
 	return nil

@@ -100,7 +100,7 @@ func (c Cleared) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	if _, err := h.Exec.Run(ctx, nil, c.Argv...); err != nil {
-		return fmt.Errorf("%w: repeat it on the host, or reboot that", err)
+		return fmt.Errorf("%w: repeat it on the host, or reboot the host", err)
 	}
 	return os.RemoveAll(h.Path(c.Mark))
 }

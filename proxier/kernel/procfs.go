@@ -114,7 +114,7 @@ func parseHexAddrPort(text string) (netip.AddrPort, error) {
 	}
 	raw, err := hex.DecodeString(host)
 	if err != nil || len(raw) != 4 {
-		return netip.AddrPort{}, fmt.Errorf("%q is no address of eight hexadecimal digits", host)
+		return netip.AddrPort{}, fmt.Errorf("invalid address %q: want eight hexadecimal digits", host)
 	}
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(raw)), uint16(port)), nil
 }

@@ -112,7 +112,7 @@ func (l *login) files(h hop, agentKeys []xssh.Signer, ask bool) {
 			why := fmt.Sprintf("is not a private key: %v", err)
 			public, _, _, _, err := xssh.ParseAuthorizedKey(data)
 			if err == nil {
-				why = "is a public key whose private half the agent does not have"
+				why = "is a public key, and the agent does not have its private key"
 			}
 			l.closed(what, path, public, agentKeys, why)
 		default:

@@ -150,7 +150,7 @@ func (e *UnreachableError) remedy() string {
 	case NoForward:
 		return "set AllowTcpForwarding yes in its sshd_config"
 	case Closed:
-		return "is the machine up, if a forwarder stands before it? else: is it an SSH server, and are its MaxStartups high enough?"
+		return "if the port is forwarded, is the machine up? Otherwise, is this an SSH server, and is its MaxStartups high enough?"
 	case Busy:
 		return "raise MaxStartups in its sshd_config, or wait: it also turns away addresses from which logins were refused"
 	case ProxyBusy:

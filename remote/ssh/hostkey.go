@@ -136,7 +136,7 @@ func (v *verifier) verdict(key xssh.PublicKey) error {
 			return nil
 		}
 		return &HostKeyChangedError{Address: v.hop.address(), Where: "the inventory", Known: fingerprint(v.pinned), Got: fingerprint(key),
-			remedies: "if the machine was installed again, correct its hostKey; if not, another machine may stand in between: stop"}
+			remedies: "if the machine was reinstalled, correct its hostKey; otherwise stop, because someone may be intercepting the connection"}
 	}
 	if cert, ok := key.(*xssh.Certificate); ok {
 		if done, err := v.certificate(cert); done {
@@ -185,7 +185,7 @@ func (v *verifier) find(key xssh.PublicKey) error {
 		return errNotKnown // the key of another port: it can confirm a machine, but not contradict it
 	}
 	return &HostKeyChangedError{Address: v.hop.address(), Where: old.place(), Known: fingerprint(old.key), Got: fingerprint(key),
-		remedies: fmt.Sprintf("if the machine was installed again, run `ssh-keygen -R '%s' -f %s`; if not, another machine may stand in between: stop",
+		remedies: fmt.Sprintf("if the machine was reinstalled, run `ssh-keygen -R '%s' -f %s`; otherwise stop, because someone may be intercepting the connection",
 			v.name(), old.file)}
 }
 

@@ -48,7 +48,7 @@ func savePlan(c *session.Session, f cluster.Forecast, g cluster.Converge, path s
 	if err := p.Write(path); err != nil {
 		return err
 	}
-	c.Notef("Saved. `muster apply %s` does this, unless something has changed by then.", cmdline.Quote(path))
+	c.Notef("Saved. `muster apply %s` applies this plan, unless something has changed by then.", cmdline.Quote(path))
 	return nil
 }
 

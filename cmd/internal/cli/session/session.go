@@ -181,7 +181,7 @@ func (c *Session) LogIn(ctx context.Context, k cluster.Kubeconfig) error {
 	if err != nil {
 		return err
 	}
-	what := "has the cluster already"
+	what := "already has the cluster"
 	if changed {
 		what = "now has the cluster"
 	}
