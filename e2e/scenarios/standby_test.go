@@ -42,7 +42,7 @@ func drill(r *runbook) {
 	const node = "jsonpath={.items[*].metadata.name}"
 	r.do("muster standby failover -f standby.yaml --force --yes")
 	r.do("muster kubeconfig -f standby.yaml --context drill")
-	copied := r.on(r.t, "cp-2", kubectlOnHost("get nodes -o '"+node+"'")) // both sites have the lab's api.endpoint
+	copied := r.on(r.t, "cp-2", kubectlOnHost("get nodes -o '"+node+"'")+" && rm -r /run/kubectl") // both sites have the lab's api.endpoint
 	if live := r.kubectl(r.t, "get", "nodes", "-o", node); live != "cp-1" || copied != "cp-2" {
 		r.t.Errorf("the live cluster has the nodes %q, and the drill's has %q", live, copied)
 	}
