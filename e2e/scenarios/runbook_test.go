@@ -27,7 +27,7 @@ const (
 
 var (
 	example     = regexp.MustCompile(`(?s)\n` + exampleBegin + `.*?` + exampleEnd)
-	heading     = regexp.MustCompile(`(?m)^#+ `)
+	heading     = regexp.MustCompile(`(?m)^##+ `) // a single # may begin a line of an example
 	clusterName = regexp.MustCompile(`(?m)^cluster: .*`)
 	// verification is the last paragraph of a runbook's form. The example follows it.
 	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
