@@ -235,7 +235,7 @@ func TestReport(t *testing.T) {
 			r.FreeBytes, r.Backups = standby.Reserve, []backup.Entry{{Manifest: e.Manifest, Backup: backup.File{Name: "a", Size: 1e8}}}
 		},
 		"a could not be restored for a test: x":           func(r *standby.Report) { r.LastTest = &standby.Test{Backup: "a", Problem: "x"} },
-		"is of 2026-12-22 12:00 UTC, and maxAge is 10m0s": func(r *standby.Report) { r.MaxAgeSeconds = 600 },
+		"is from 2026-12-22 12:00 UTC, and maxAge is 10m0s": func(r *standby.Report) { r.MaxAgeSeconds = 600 },
 	} {
 		r := good
 		change(&r)

@@ -256,7 +256,7 @@ func TestSnapshotsThatCannotBeRestored(t *testing.T) {
 		restore bool // is possible
 	}{
 		"no bytes":         {whole, func(file string) { truncate(t, file, 0) }, "is empty", false},
-		"without checksum": {whole, func(file string) { truncate(t, file, taken.Size-32) }, "was cut off", false},
+		"without checksum": {whole, func(file string) { truncate(t, file, taken.Size-32) }, "is truncated", false},
 		"half of it":       {whole, func(file string) { truncate(t, file, taken.Size/1024*512+32) }, "is damaged", false},
 		"one byte differs": {whole, func(file string) { overwrite(t, file, taken.Size/2, 1) }, "is damaged", false},
 		"damaged before the snapshot": {whole, func(file string) {

@@ -185,7 +185,7 @@ func TestObjectsOfOthersAreRefused(t *testing.T) {
 	must(w, helm.Do(t.Context(), w.Host))
 	must(w, step.Object{As: admin, Path: configMaps, Name: "former", YAML: "kind: ConfigMap"}.Do(t.Context(), w.Host))
 	s := step.AddonObjects{As: admin, Addon: "cert-manager", Objects: []string{namespace, kind, configMaps + "/former", configMaps + "/new", configMaps + "/helm"}}
-	refuses(t, w, s, "created: customresourcedefinitions/issuers.cert-manager.io, configmaps/helm -n kube-system: switch")
+	refuses(t, w, s, "create: customresourcedefinitions/issuers.cert-manager.io, configmaps/helm -n kube-system: disable")
 	_, err := w.API.Call(t.Context(), admin, host.Call{Method: http.MethodDelete, Path: configMaps + "/helm"})
 	must(w, err)
 	w.API.Add(kind, `metadata: {annotations: {muster-project.github.io/handed-over: "true"}}`)
