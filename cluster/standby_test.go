@@ -133,7 +133,7 @@ func TestSitesBelongTogether(t *testing.T) {
 	for want, change := range map[string]func(*inventory.Inventory){
 		"":                                    func(*inventory.Inventory) {},
 		"the first site has cluster prod":     func(inv *inventory.Inventory) { inv.Cluster = "prod" },
-		"would disable: ingress: copy":     func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
+		"would disable: ingress: copy":        func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
 		"with Kubernetes 1.36.9":              func(inv *inventory.Inventory) { inv.Kubernetes = "1.36.9" },
 		"network.cni is custom in":            func(inv *inventory.Inventory) { inv.Network.CNI = inventory.CustomCNI },
 		"network.domain is example.org in":    func(inv *inventory.Inventory) { inv.Network.Domain = "example.org" },
