@@ -234,7 +234,7 @@ func TestReport(t *testing.T) {
 		"the cluster with its next backup needs 4395 MB": func(r *standby.Report) {
 			r.FreeBytes, r.Backups = standby.Reserve, []backup.Entry{{Manifest: e.Manifest, Backup: backup.File{Name: "a", Size: 1e8}}}
 		},
-		"a could not be restored for a test: x":           func(r *standby.Report) { r.LastTest = &standby.Test{Backup: "a", Problem: "x"} },
+		"a could not be restored for a test: x":             func(r *standby.Report) { r.LastTest = &standby.Test{Backup: "a", Problem: "x"} },
 		"is from 2026-12-22 12:00 UTC, and maxAge is 10m0s": func(r *standby.Report) { r.MaxAgeSeconds = 600 },
 	} {
 		r := good

@@ -60,16 +60,16 @@ func TestCompare(t *testing.T) {
 	for want, change := range map[string]func(*world){
 		"": func(*world) {},
 		"{the plan is for cluster demo, and the inventory is for other []}": func(w *world) { w.origin.Cluster = "other" },
-		"{the plan was saved by muster 1, and this is 2 []}":                    func(w *world) { w.origin.Version = "2" },
-		"{the plan is for bundle a, and this is b []}":                          func(w *world) { w.origin.Bundle = "b" },
-		"{the inventory file was edited: its SHA-256 was 00, and is 11 []}":     func(w *world) { w.origin.Inventory = "11" },
-		"{it is another machine now [w-1]}":                                     func(w *world) { w.machines["w-1"] = "new" },
-		"{it cannot be reached now [w-1]}":                                      func(w *world) { delete(w.machines, "w-1"); delete(w.present, "w-1") },
-		"{the plan leaves it out, and it has steps to do [w-4]}":                func(w *world) { w.machines["w-4"], w.present["w-4"] = "id4", "x" },
-		"{file /a: it would have another result now [w-1 w-2]}":                 func(w *world) { w.data = "size: 2\npassword: hunter" },
-		"{file /a: what it overwrites has changed [w-2]}":                       func(w *world) { w.present["w-2"] = "y" },
-		"{file /a: it is done already, or not planned any more [w-2]}":          func(w *world) { delete(w.present, "w-2") },
-		"{file /a: it has to be done now, and is not in the plan [w-3]}":        func(w *world) { w.present["w-3"] = "x" },
+		"{the plan was saved by muster 1, and this is 2 []}":                func(w *world) { w.origin.Version = "2" },
+		"{the plan is for bundle a, and this is b []}":                      func(w *world) { w.origin.Bundle = "b" },
+		"{the inventory file was edited: its SHA-256 was 00, and is 11 []}": func(w *world) { w.origin.Inventory = "11" },
+		"{it is another machine now [w-1]}":                                 func(w *world) { w.machines["w-1"] = "new" },
+		"{it cannot be reached now [w-1]}":                                  func(w *world) { delete(w.machines, "w-1"); delete(w.present, "w-1") },
+		"{the plan leaves it out, and it has steps to do [w-4]}":            func(w *world) { w.machines["w-4"], w.present["w-4"] = "id4", "x" },
+		"{file /a: it would have another result now [w-1 w-2]}":             func(w *world) { w.data = "size: 2\npassword: hunter" },
+		"{file /a: what it overwrites has changed [w-2]}":                   func(w *world) { w.present["w-2"] = "y" },
+		"{file /a: it is done already, or not planned any more [w-2]}":      func(w *world) { delete(w.present, "w-2") },
+		"{file /a: it has to be done now, and is not in the plan [w-3]}":    func(w *world) { w.present["w-3"] = "x" },
 	} {
 		w := newWorld()
 		change(w)
