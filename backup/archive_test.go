@@ -232,7 +232,7 @@ func TestForgedBackupsAreFound(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for want, known := range map[string][]byte{"or forged": certificates[1], "not the key": nil} {
+	for want, known := range map[string][]byte{"or is forged": certificates[1], "not the key": nil} {
 		if err := a.CheckAuthor(files[1].Name, known); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -112,7 +112,7 @@ func parseRecipient(key string) (age.Recipient, error) {
 	words := strings.Fields(key)
 	switch {
 	case strings.Contains(key, "PRIVATE KEY") || strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY-"):
-		return nil, errors.New("this is a private key, which belongs outside of the cluster: replace it, since others may have read it here")
+		return nil, errors.New("this is a private key, which must be kept outside the cluster: replace it, since others may have read it here")
 	case len(words) >= 2 && strings.HasPrefix(words[0], "ssh-"):
 		r, err := agessh.ParseRecipient(key)
 		return recipient{r, words[:2]}, err
@@ -127,7 +127,7 @@ func parseRecipient(key string) (age.Recipient, error) {
 }
 
 // ErrNoKey means that none of the private keys belongs to a recipient.
-var ErrNoKey = errors.New("no key on this computer opens it")
+var ErrNoKey = errors.New("no key on this computer decrypts it")
 
 // CheckKeys returns nil if one of the private keys opens the backup. The error is ErrNoKey, or that of a key
 // that fits and cannot be used, as without its passphrase.

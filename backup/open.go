@@ -265,7 +265,7 @@ func (a *Archive) CheckAuthor(key string, certificates []byte) error {
 	for rest := certificates; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
-			return fmt.Errorf("%s in the backup is not the key of the cluster's CA: the backup is of another cluster, or forged", key)
+			return fmt.Errorf("%s in the backup is not the key of the cluster's CA: the backup is from another cluster, or is forged", key)
 		}
 		if _, err := tls.X509KeyPair(pem.EncodeToMemory(block), private); err == nil {
 			return nil

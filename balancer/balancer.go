@@ -164,7 +164,7 @@ func (b *Balancer) reload(ctx context.Context) {
 	changed, err := b.config.read()
 	switch {
 	case changed && err != nil:
-		b.Log.Error("the configuration file changed and has faults; the previous one is still used", "error", err)
+		b.Log.Error("the configuration file changed and is invalid; the previous one is still used", "error", err)
 	case changed:
 		b.servers.list(fromConfiguration, b.config.valid.Servers)
 		b.allowed.set(b.config.valid.Clients)

@@ -43,7 +43,7 @@ func openFiles(path string) (fs.FS, error) {
 	packed, err := zip.NewReader(file, info.Size())
 	if err != nil {
 		file.Close()
-		return nil, fmt.Errorf("open bundle %s: %w: it is incomplete, or no bundle; copy or download it again", path, err)
+		return nil, fmt.Errorf("open bundle %s: %w: it is incomplete, or is not a bundle; copy or download it again", path, err)
 	}
 	return packed, nil
 }
@@ -81,7 +81,7 @@ func (b *Bundle) Packed() bool {
 // is not packed.
 func (b *Bundle) Pack(ctx context.Context, path string) error {
 	if faults := b.Verify(ctx); len(faults) > 0 {
-		return fmt.Errorf("pack bundle %s: it has %d faults, the first is %s; `muster bundle build` repairs it", b.path, len(faults), faults[0])
+		return fmt.Errorf("pack bundle %s: problem 1 of %d: %s; `muster bundle build` repairs it", b.path, len(faults), faults[0])
 	}
 	file, err := atomicfile.Create(filepath.Dir(path))
 	if err != nil {

@@ -118,7 +118,7 @@ func TestDamagedFiles(t *testing.T) {
 	if _, err := readFile(damaged, coredns.Files[0]); err == nil {
 		t.Error("a damaged file was read to its end")
 	}
-	if err := damaged.Pack(t.Context(), filepath.Join(t.TempDir(), "again.zip")); err == nil || !strings.Contains(err.Error(), "1 faults") {
+	if err := damaged.Pack(t.Context(), filepath.Join(t.TempDir(), "again.zip")); err == nil || !strings.Contains(err.Error(), "problem 1 of 1") {
 		t.Errorf("a damaged bundle was packed: %v", err)
 	}
 }

@@ -35,7 +35,7 @@ func TestInitAndAdoptRefuseEachOthersHosts(t *testing.T) {
 		f.Cluster = ""
 		s.Facts[name] = f
 	}
-	if _, err := c.Plan(s, cluster.Adopt{}); err == nil || !strings.Contains(err.Error(), "cp-1: kubeadm-node: kubeadm has not set it up") {
+	if _, err := c.Plan(s, cluster.Adopt{}); err == nil || !strings.Contains(err.Error(), "cp-1: kubeadm-node: it was not installed with kubeadm") {
 		t.Errorf("adopt: %v", err)
 	}
 	f := s.Facts["w-1"]

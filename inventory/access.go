@@ -88,7 +88,7 @@ func (r *reader) textFile(v value, problem func(text []byte) (problem, hint stri
 	}
 	data, err := os.ReadFile(inDir(r.dir, f.Path))
 	if err != nil {
-		r.fault(v.path, "a relative path begins at the directory of this file", "%v", err)
+		r.fault(v.path, "a relative path is resolved from the directory of this file", "%v", err)
 		return f
 	}
 	if bytes.HasPrefix(data, []byte("\ufeff-----BEGIN")) { // Go would skip the first certificate
@@ -114,7 +114,7 @@ func certificates(text []byte) (problem, hint string) {
 	const want = "write the path of a file that begins with -----BEGIN CERTIFICATE-----"
 	switch n, ok := pemcerts.Count(bytes.TrimPrefix(text, []byte("\ufeff"))); {
 	case !ok:
-		return "has a part that is not a certificate", want
+		return "contains a PEM block that is not a certificate", want
 	case n == 0:
 		return "has no certificate", want
 	}
@@ -136,7 +136,7 @@ func (f TextFile) isFile() bool {
 // auditPolicy returns what is wrong with a policy for which the API server would not start
 // (k8s.io/apiserver/pkg/audit/policy, LoadPolicyFromBytes).
 func auditPolicy(text []byte) (problem, hint string) {
-	const example = "it has apiVersion: audit.k8s.io/v1, kind: Policy and rules, each with a level; or write none or metadata instead of a file"
+	const example = "an audit policy needs apiVersion: audit.k8s.io/v1, kind: Policy, and rules that each have a level; or write none or metadata instead of a file"
 	var policy struct {
 		APIVersion string      `yaml:"apiVersion"`
 		Kind       string      `yaml:"kind"`
@@ -216,7 +216,7 @@ func (r *reader) podSecurity(v value) PodSecurity {
 	r.mapping(v, map[string]func(value){
 		"enforce": func(v value) {
 			if p.Enforce = r.text(v); p.Enforce != "" && p.Enforce != Baseline && p.Enforce != Restricted {
-				r.fault(v.path, "write baseline or restricted; without the key pods only cause warnings", "%q is not a standard that can be enforced", p.Enforce)
+				r.fault(v.path, "write baseline or restricted; without this key, violations only cause warnings", "%q is not a Pod Security Standard that can be enforced", p.Enforce)
 			}
 		},
 	})

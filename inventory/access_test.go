@@ -49,7 +49,7 @@ func TestFaultsOfFiles(t *testing.T) {
 		{"{audit: f}", strings.Replace(policy, "Request", "request", 1), `f has the level "request" in rules[0]; levels: None, Metadata`},
 		{"{audit: g}", "", "api.audit: open "},
 		{"{oidc: {issuer: https://x, clientID: k, ca: f}}", "no PEM", "api.oidc.ca: f has no certificate; "},
-		{"{oidc: {issuer: https://x, clientID: k, ca: f}}", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "f has a part that is not a certificate"},
+		{"{oidc: {issuer: https://x, clientID: k, ca: f}}", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "f contains a PEM block that is not a certificate"},
 	} {
 		if _, err := inDir(t, test.api, map[string]string{"f": test.text}); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s with %q: got %v, want %q in it", test.api, test.text, err, test.want)

@@ -112,7 +112,7 @@ func (r *reader) addon(v value, known catalogue.Addon) (Addon, bool) {
 		r.elsewhere(v, known)
 	case isNull(n):
 	case n.Kind != yaml.MappingNode:
-		r.fault(v.path, fmt.Sprintf("write it as addons: [%s], or %s: {} beside add-ons with options", known.Name, known.Name), "%s where options belong", describe(n))
+		r.fault(v.path, fmt.Sprintf("write it as addons: [%s], or %s: {} beside add-ons with options", known.Name, known.Name), "expected options, found %s", describe(n))
 	case len(known.Options) == 0 && len(n.Content) > 0:
 		r.fault(v.path, fmt.Sprintf("write %s: {}", known.Name), "the add-on has no options")
 	default:

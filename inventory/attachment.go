@@ -89,7 +89,7 @@ func (r *reader) readAttachment(v value, name string) string {
 	case strings.Contains(name, "://"):
 		r.fault(v.path, "download it, and write the path of the file", "%s is a URL", name)
 	case err != nil:
-		r.fault(v.path, "a relative path begins at the directory of this file", "%v", err)
+		r.fault(v.path, "a relative path is resolved from the directory of this file", "%v", err)
 	case !info.Mode().IsRegular():
 		r.fault(v.path, "name each file; `helm package` turns the directory of a chart into one", "%s is not a regular file", name)
 	case info.Size() == 0:

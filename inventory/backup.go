@@ -51,7 +51,7 @@ func (r *reader) backup(v value) Backup {
 	r.mapping(v, map[string]func(value){
 		"every": func(v value) {
 			if b.Every = r.seconds(v); b.Every != 0 && (b.Every < minBackupInterval || b.Every > maxBackupInterval) {
-				r.fault(v.path, "write 15m to 168h", "%s is not a time between two backups", b.Every)
+				r.fault(v.path, "write 15m to 168h", "%s is not a valid backup interval", b.Every)
 			}
 		},
 		"keep": func(v value) { b.Keep = r.keep(v) },
@@ -76,11 +76,11 @@ func (r *reader) recipient(v value) string {
 	case s == "" || strings.HasPrefix(s, "age1") && !strings.ContainsAny(s, " \t"):
 		return s
 	case strings.HasPrefix(s, "AGE-SECRET-KEY-") || strings.Contains(s, "PRIVATE KEY"):
-		r.fault(v.path, "write the public key, which begins with age1 or ssh-, and create a new pair: this one is in a file now", "a private key")
+		r.fault(v.path, "write the public key, which begins with age1 or ssh-, and create a new key pair, because this private key is now exposed", "a private key")
 	case strings.HasPrefix(s, "ssh-ed25519 ") || strings.HasPrefix(s, "ssh-rsa "):
 		return r.hostKey(v)
 	default:
-		r.fault(v.path, "write age1… or ssh-ed25519 AAAA…; hardware keys (sk-) and ECDSA keys cannot decrypt", "not the public key of a recipient")
+		r.fault(v.path, "write age1… or ssh-ed25519 AAAA…; hardware keys (sk-) and ECDSA keys cannot decrypt", "invalid age or SSH public key")
 	}
 	return ""
 }
@@ -88,7 +88,7 @@ func (r *reader) recipient(v value) string {
 func (r *reader) keep(v value) int {
 	n := r.number(v)
 	if n != 0 && (n < 2 || n > maxBackupsKept) {
-		r.fault(v.path, "write 2 to 1000", "%d is not a number of backups to keep", n)
+		r.fault(v.path, "write 2 to 1000", "%d is not a valid number of backups to keep", n)
 	}
 	return n
 }
@@ -121,7 +121,7 @@ func (r *reader) backupCopy(v value) BackupCopy {
 	switch {
 	case !r.clean(v.path):
 	case places != 1:
-		r.fault(v.path, "write one of directory, sftp and s3", "%d places in one entry", places)
+		r.fault(v.path, "write one of directory, sftp and s3", "%d destinations in one entry", places)
 	case c.SFTP != "" && c.HostKey == "":
 		r.fault(v.path, "add hostKey: the server's public key, as `ssh-keyscan` prints it, once you have compared it", "an SFTP server without its host key")
 	case c.S3 != "" && c.Credentials == "":
@@ -139,9 +139,9 @@ func (r *reader) hostPath(v value, hint string) string {
 	case s == "":
 		return ""
 	case !path.IsAbs(s):
-		r.fault(v.path, hint, "%q is not a path from the root directory", s)
+		r.fault(v.path, hint, "%q is not an absolute path", s)
 	case slices.ContainsFunc([]string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"}, hidden):
-		r.fault(v.path, hint, "%q is hidden from the service that creates backups", s)
+		r.fault(v.path, hint, "%q is not readable in the sandbox of the backup service", s)
 	default:
 		return s
 	}
@@ -156,11 +156,11 @@ func (r *reader) url(v value, scheme, hint string) string {
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != scheme || u.Hostname() == "" || strings.Trim(u.Path, "/") == "" || u.RawQuery+u.Fragment != "" {
-		r.fault(v.path, hint, "not such a URL")
+		r.fault(v.path, hint, "invalid URL")
 		return ""
 	}
 	if _, has := u.User.Password(); has {
-		r.fault(v.path, hint, "a password in this file would be in every plan")
+		r.fault(v.path, hint, "a password in this file would appear in every plan")
 		return ""
 	}
 	return s

@@ -25,7 +25,7 @@ func (r *reader) ca(v value) *CA {
 		"certificate": func(v value) { ca.Certificate = r.attachment(v, certificates) },
 		"key": func(v value) {
 			if ca.KeyFile = r.beside(v, r.text(v)); strings.Contains(ca.KeyFile, "-----") {
-				r.fault(v.path, "write the path of its file", "a key in this file would be in every plan")
+				r.fault(v.path, "write the path of its file", "a private key in this file would appear in every plan")
 			}
 		},
 	})
@@ -52,6 +52,6 @@ func (r *reader) tokenIssuers(v value) (all []string) {
 
 func checkIssuers(r *reader, f file) {
 	if api := f.inv.API; slices.Contains(api.ServiceAccountIssuers, api.OIDC.Issuer) {
-		r.fault("api.serviceAccountIssuers", "use a URL of its own", "%s is api.oidc.issuer too, with which no API server starts", api.OIDC.Issuer)
+		r.fault("api.serviceAccountIssuers", "use a URL of its own", "%s is also api.oidc.issuer, and the API server does not start with a duplicate issuer", api.OIDC.Issuer)
 	}
 }

@@ -80,8 +80,8 @@ func (r *reader) chart(v value) Chart {
 		"name":       func(v value) { c.Name = r.dnsName(v) },
 		"namespace":  func(v value) { c.Namespace = r.label(v) },
 		"archive":    func(v value) { c.Archive = r.attachment(v, chartArchive) },
-		"chart":      matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; a file belongs into archive"),
-		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; a login belongs into registries"),
+		"chart":      matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; for a file, use the key archive"),
+		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; credentials belong under registries"),
 		"version":    matching(&c.Version, chartVersion, "invalid chart version", "write an exact one, such as 1.2.3"),
 		"timeout":    func(v value) { c.Timeout = r.seconds(v) },
 		"manifests":  func(v value) { c.Manifests = r.manifests(v) },
@@ -92,7 +92,7 @@ func (r *reader) chart(v value) Chart {
 		},
 		"values": func(v value) {
 			if follow(v.node).Kind == yaml.MappingNode {
-				r.fault(v.path, "move them into a file, and write [values.yaml]", "values where a list of files belongs")
+				r.fault(v.path, "move them into a file, and write [values.yaml]", "expected a list of files, not inline values")
 				return
 			}
 			c.Values = r.attachments(v, chartValues)

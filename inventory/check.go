@@ -159,7 +159,7 @@ func checkNetwork(r *reader, f file) {
 		if len(list) <= 1 || len(list) == 2 && list[0].Addr().Is4() != list[1].Addr().Is4() {
 			return true
 		}
-		r.fault("network."+key, "one CIDR, or one of IPv4 and one of IPv6", "%d CIDRs where a cluster has one of each IP family", len(list))
+		r.fault("network."+key, "one CIDR, or one of IPv4 and one of IPv6", "%d CIDRs, but a cluster can have only one of each IP family", len(list))
 		return false
 	}
 	pods, services = fits("pods", n.Pods) && pods, fits("services", n.Services) && services
@@ -189,14 +189,14 @@ func checkFamilies(r *reader, n Network, h hostText) {
 	path, has, wants := child(h.path, "address"), len(h.addresses), len(n.Pods)
 	switch {
 	case has > wants && wants == 1:
-		r.fault(path, "remove one, or give pods and services a CIDR of each family", "%d addresses where the network has one IP family (%s)", has, n.Pods[0])
+		r.fault(path, "remove one, or give pods and services a CIDR of each family", "%d addresses, but the network has one IP family (%s)", has, n.Pods[0])
 		return
 	case has > wants:
-		r.fault(path, "write one of each, in the order of network.pods", "%d addresses where the network has two IP families", has)
+		r.fault(path, "write one of each, in the order of network.pods", "%d addresses, but the network has two IP families", has)
 		return
 	case has < wants:
 		r.fault(path, fmt.Sprintf("write both: [%s, an %s address]", h.Address, family(n.Pods[1].Addr())),
-			"one address where the network has two IP families (%s, %s)", n.Pods[0], n.Pods[1])
+			"one address, but the network has two IP families (%s, %s)", n.Pods[0], n.Pods[1])
 		return
 	}
 	for i, a := range h.addresses {
@@ -277,9 +277,9 @@ func largerCIDR(f file, i, mask int) string {
 	case 0:
 		return fmt.Sprintf("write %s: hosts of a running cluster keep their subnets", candidates[0])
 	default:
-		return fmt.Sprintf("write %s before the install: the network of a running cluster can only grow around the one that it has", candidates[at])
+		return fmt.Sprintf("write %s before the install: a running cluster can only move to a larger CIDR that contains its current one", candidates[at])
 	}
-	return "write a larger network, or before the install a higher network.nodeMask"
+	return "write a larger CIDR, or raise network.nodeMask before the install"
 }
 
 func checkOverlap(r *reader, f file) {

@@ -72,7 +72,7 @@ func checkChoices(r *reader, f file) {
 	checkCustom(r, f.inv.Network)
 	why := map[string]string{HostGateway: HostGateway + " never encapsulates packets", WireGuard: WireGuard + " encapsulates all packets between hosts"}
 	if n := f.inv.Network; n.Encapsulation != "" && why[n.Backend] != "" && n.CNI != CustomCNI {
-		r.fault("network.encapsulation", "remove it: "+why[n.Backend], "only the backend %s has this choice", VXLAN)
+		r.fault("network.encapsulation", "remove it: "+why[n.Backend], "only the backend %s has this setting", VXLAN)
 	}
 	if n := f.inv.Network; n.KubeProxyMode != "" && n.Proxy != KubeProxy && r.clean("network.proxy") {
 		r.fault("network.kubeProxyMode", "remove it, or write proxy: "+KubeProxy, "kube-proxy is not the proxy of this cluster")
@@ -89,7 +89,7 @@ func checkCustom(r *reader, n Network) {
 	}
 	for key, value := range map[string]string{"network.backend": n.Backend, "network.encapsulation": n.Encapsulation} {
 		if value != "" {
-			r.fault(key, "remove it: the manifests of your network have its settings", "only flannel has this choice")
+			r.fault(key, "remove it: a custom pod network is configured in its own manifests", "only flannel has this setting")
 		}
 	}
 }

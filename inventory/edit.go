@@ -43,7 +43,7 @@ func SetAddon(text []byte, dir, name string, on bool) ([]byte, error) {
 			return changed, nil
 		}
 	}
-	return nil, fmt.Errorf("the file has a form that muster does not edit: write `addons: [%s]` into it, or remove the add-on there", name)
+	return nil, fmt.Errorf("muster cannot edit a file with this layout: write `addons: [%s]` into it, or remove the add-on there", name)
 }
 
 // parseWithOptions is ParseIn, and also returns the add-ons whose options are not the defaults,
@@ -203,7 +203,7 @@ func markEntry(text []byte, name string, on bool) ([]byte, error) {
 	at := doc.Content[0].Content[1]
 	for _, key := range []string{name, EnabledKey} {
 		if at.Kind != yaml.MappingNode {
-			return nil, fmt.Errorf("%s where key %s belongs", describe(at), key)
+			return nil, fmt.Errorf("expected the key %s, found %s", key, describe(at))
 		}
 		if keyIndex(at, key) < 0 {
 			at.Content = append(at.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})

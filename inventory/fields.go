@@ -75,7 +75,7 @@ func (r *reader) kubernetes(v value) string {
 	switch {
 	case s == "":
 	case !form.MatchString(s):
-		r.fault(v.path, "write it as "+near, "%q is not a version of three numbers", s)
+		r.fault(v.path, "write it as "+near, "%q is not a version in the form MAJOR.MINOR.PATCH", s)
 	case !kubernetes.Supported(bare):
 		r.fault(v.path, "the nearest version is "+near, "%q cannot be installed by this muster, which has %s", s, kubernetes.Minors())
 	case s != bare:
@@ -122,7 +122,7 @@ func (r *reader) prefix(v value, to []netip.Prefix) []netip.Prefix {
 	case err != nil || p.Addr().Is4In6():
 		r.fault(v.path, "write it as 10.244.0.0/16", "%q is not a CIDR", s)
 	case p != p.Masked():
-		r.fault(v.path, fmt.Sprintf("write %s", p.Masked()), "%q has bits set to the right of its mask", s)
+		r.fault(v.path, fmt.Sprintf("write %s", p.Masked()), "%q has host bits set", s)
 	default:
 		return append(to, p)
 	}
@@ -159,7 +159,7 @@ func (r *reader) hostAddress(v value) netip.Addr {
 		} else if p, err := netip.ParsePrefix(s); err == nil {
 			hint = fmt.Sprintf("write %s", p.Addr())
 		} else if _, ok := parseRange(s); ok || numberRange.MatchString(s) {
-			hint = "hosts with a range of addresses have one in their name, too, such as w-[1-9]"
+			hint = "a range of addresses needs a range of names, such as w-[1-9]"
 		} else if login, ok := ParseJump(s); ok && login.User != "" {
 			hint = fmt.Sprintf("write the IP address alone, and ssh: {user: %s}", login.User)
 		} else if ok && strings.ContainsFunc(s, unicode.IsLetter) {
@@ -170,7 +170,7 @@ func (r *reader) hostAddress(v value) netip.Addr {
 	}
 	a = a.Unmap()
 	if a.Zone() != "" || !a.IsGlobalUnicast() {
-		r.fault(v.path, "write the address the cluster's hosts use among themselves; where SSH connects to goes into ssh.host",
+		r.fault(v.path, "write the address the cluster's hosts use among themselves; set ssh.host if SSH needs another address",
 			"%s is not an address that other hosts can reach", s)
 		return netip.Addr{}
 	}

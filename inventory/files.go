@@ -82,7 +82,7 @@ func (r *reader) withBases(root *yaml.Node, lines int) (joined *yaml.Node, ok bo
 		}
 		data, err := os.ReadFile(file.name)
 		if err != nil {
-			r.fault("from", "a relative path begins at the directory of this file", "%v", err)
+			r.fault("from", "a relative path is resolved from the directory of this file", "%v", err)
 			return nil, false
 		}
 		base, ok := r.readBase(file, data)
@@ -117,7 +117,7 @@ func (r *reader) readBase(file source, data []byte) (base *yaml.Node, ok bool) {
 	}
 	shift(base, file.first-1)
 	if base.Kind != yaml.MappingNode {
-		r.faults = append(r.faults, Fault{Line: base.Line, Problem: describe(base) + " where keys and values belong"})
+		r.faults = append(r.faults, Fault{Line: base.Line, Problem: "expected a mapping, found " + describe(base)})
 		return nil, false
 	}
 	if version, given := r.top(base, "apiVersion"); given {

@@ -91,7 +91,7 @@ func (r *reader) addressRange(v value, to []rangeText) []rangeText {
 	case !ok:
 		r.fault(v.path, "write it as 10.0.0.200-10.0.0.250, 10.0.1.0/24 or 10.0.0.200", "%q is not a range of IP addresses", s)
 	case err == nil && p != p.Masked():
-		r.fault(v.path, "write "+p.Masked().String(), "%q has bits set to the right of its mask", s)
+		r.fault(v.path, "write "+p.Masked().String(), "%q has host bits set", s)
 	case found.First.Is4() != found.Last.Is4():
 		r.fault(v.path, "write a range for each IP family", "%s begins with an %s address and ends with an %s address", s, family(found.First), family(found.Last))
 	case found.Last.Less(found.First):
@@ -173,7 +173,7 @@ func (r *reader) asn(v value) uint32 {
 	}
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil || n == 0 {
-		r.fault(v.path, "private ones are 64512 to 65534", "%q is not the number of an autonomous system", s)
+		r.fault(v.path, "private ones are 64512 to 65534", "%q is not an autonomous system number", s)
 	}
 	return uint32(n)
 }

@@ -20,7 +20,7 @@ func (r *reader) labels(v value, reserved []string) map[string]string {
 	}
 	labels := map[string]string{}
 	if follow(v.node).Kind != yaml.MappingNode {
-		r.fault(v.path, "write it as {disk: ssd}", "%s where labels belong", describe(follow(v.node)))
+		r.fault(v.path, "write it as {disk: ssd}", "expected labels, found %s", describe(follow(v.node)))
 		return nil
 	}
 	r.pairs(v, func(key string, _ *yaml.Node, item value) {
@@ -28,7 +28,7 @@ func (r *reader) labels(v value, reserved []string) map[string]string {
 		case len(content.IsLabelKey(key)) > 0:
 			r.fault(item.path, "write it as disk or example.org/disk", "%q is not a label key", key)
 		case slices.Contains(reserved, key):
-			r.fault(item.path, "remove it", "the label %q follows from the host and its roles", key)
+			r.fault(item.path, "remove it", "the label %q is set by muster from the host's name and roles", key)
 		default:
 			labels[key] = r.labelText(item)
 		}

@@ -43,20 +43,20 @@ func ownArguments() map[string]string {
 // ownKubeletFields are the fields of KubeletConfiguration that must not be changed, with what to do instead.
 func ownKubeletFields() map[string]string {
 	const (
-		access  = "remove it: kubelets accept the certificates of the cluster and the rights of the API server"
-		serving = "remove it: other hosts connect to the kubelet there"
-		runtime = "remove it: it has to be the same as that of containerd, and `muster reset` ends pods by it"
-		stop    = "remove it: hosts end pods within 30 seconds, as long as systemd waits for the kubelet"
+		access  = "remove it: muster configures the kubelet's authentication and authorization"
+		serving = "remove it: other components rely on this address and port"
+		runtime = "remove it: it must match containerd's configuration, and `muster reset` relies on it to stop pods"
+		stop    = "remove it: at shutdown, pods get the 30 seconds for which systemd waits for the kubelet"
 		issued  = "remove it: muster issues the certificates of kubelets"
 	)
 	return map[string]string{
 		"authentication": access, "authorization": access, "address": serving, "enableServer": serving, "healthzBindAddress": serving, "healthzPort": serving,
-		"port": serving, "readOnlyPort": "remove it: this port needs no login; use the port 10250",
+		"port": serving, "readOnlyPort": "remove it: the read-only port has no authentication; use port 10250",
 		"cgroupDriver": runtime, "cgroupRoot": runtime, "cgroupsPerQOS": runtime, "containerRuntimeEndpoint": runtime, "imageServiceEndpoint": runtime, "podLogsDir": runtime,
 		"rotateCertificates": issued, "serverTLSBootstrap": issued, "tlsCertFile": issued, "tlsPrivateKeyFile": issued,
 		"shutdownGracePeriod": stop, "shutdownGracePeriodCriticalPods": stop, "shutdownGracePeriodByPodPriority": stop,
 		"clusterDomain":            "write network: {domain: ...}",
-		"nodeLeaseDurationSeconds": "remove it: the controller manager takes nodes for dead after a time that follows from it",
+		"nodeLeaseDurationSeconds": "remove it: the controller manager's timeout for unresponsive nodes depends on it",
 		"protectKernelDefaults":    "remove it: the kubelet would change kernel parameters that `muster reset` could not restore",
 		"registerNode":             "remove it: nodes join by themselves",
 		"registerWithTaints":       "write the taints of the host",
@@ -67,7 +67,7 @@ func ownKubeletFields() map[string]string {
 func ownSchedulerFields() map[string]string {
 	return map[string]string{
 		"clientConnection.kubeconfig": "remove it: muster issues the certificate of the scheduler",
-		"leaderElection.leaderElect":  "remove it: it follows from the number of control planes",
+		"leaderElection.leaderElect":  "remove it: muster sets it from the number of control planes",
 	}
 }
 

@@ -270,7 +270,7 @@ func versionOf(root *yaml.Node) string {
 // from reads the name of the base file, which withBases has joined with this one.
 func (r *reader) from(v value) {
 	if r.text(v) != "" && r.dir == "" {
-		r.fault(v.path, "`muster inventory show` prints both in one", "a text without a directory has no base file")
+		r.fault(v.path, "`muster inventory show` prints both in one", "an inventory that is not read from a file cannot have a base file")
 	}
 }
 

@@ -91,7 +91,7 @@ func checkPoolKey(r *reader, f file, p poolText) {
 	}
 	for _, h := range f.hosts {
 		if slices.ContainsFunc(h.ssh.Keys, func(key string) bool { return path.Clean(key) == path.Clean(keys[0]) }) {
-			r.fault(at, hint, "%s also opens host %s, and the control planes would get a copy of it", keys[0], h.Name)
+			r.fault(at, hint, "%s is also the SSH key of host %s, and the control planes would get a copy of it", keys[0], h.Name)
 			return
 		}
 	}

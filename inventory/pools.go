@@ -159,7 +159,7 @@ func driverScript(text []byte) (problem, hint string) {
 	case !bytes.HasPrefix(first, []byte("#!")):
 		return "does not begin with #!", "a driver is a script, which may call programs that you install on the control planes"
 	case bytes.HasSuffix(first, []byte("\r")):
-		return "has the line endings of Windows", "save it with LF line endings"
+		return "has Windows line endings", "save it with LF line endings"
 	}
 	return smallText(text)
 }

@@ -56,7 +56,7 @@ func (r *reader) proxyURL(v value) string {
 	case err != nil || !slices.Contains([]string{"http", "https", "socks5"}, u.Scheme) || u.Hostname() == "":
 		r.fault(v.path, "write it as http://proxy.example.org:3128", "not the URL of a proxy")
 	case u.User != nil:
-		r.fault(v.path, "put it into a drop-in of containerd.service on the hosts instead", "a name or password in this file would be in every plan")
+		r.fault(v.path, "put it into a drop-in of containerd.service on the hosts instead", "a user name or password in this file would appear in every plan")
 	default:
 		return s
 	}

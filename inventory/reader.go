@@ -81,7 +81,7 @@ func (r *reader) mapping(v value, read map[string]func(value)) {
 	n := follow(v.node)
 	if n.Kind != yaml.MappingNode {
 		r.keyless = append(r.keyless, v.path)
-		r.fault(v.path, "known keys: "+keys(read), "%s where keys and values belong", describe(n))
+		r.fault(v.path, "known keys: "+keys(read), "expected a mapping, found %s", describe(n))
 		return
 	}
 	r.mappings[v.path] = read
@@ -115,7 +115,7 @@ func (r *reader) pairs(v value, f func(key string, at *yaml.Node, item value)) {
 	for i := 0; i+1 < len(content); i += 2 {
 		k := follow(content[i])
 		if k.Kind != yaml.ScalarNode {
-			r.faults = append(r.faults, Fault{Path: v.path, Line: content[i].Line, Problem: describe(k) + " where a key belongs"})
+			r.faults = append(r.faults, Fault{Path: v.path, Line: content[i].Line, Problem: "expected a key, found " + describe(k)})
 			continue
 		}
 		if line, again := seen[k.Value]; again {
@@ -152,7 +152,7 @@ func loginHint(key string) string {
 	case "sudo", "become":
 		return "remove it: muster uses sudo for any user but root"
 	case "sudopassword", "becomepassword", "becomepass":
-		return "remove it: muster asks if sudo wants a password, or reads --sudo-password-file"
+		return "remove it: muster prompts for the sudo password, or reads --sudo-password-file"
 	}
 	return ""
 }
@@ -168,7 +168,7 @@ func (r *reader) list(v value, read func(value)) {
 		if n.Kind == yaml.ScalarNode && !strings.Contains(n.Value, "\n") {
 			form = "[" + n.Value + "]"
 		}
-		r.fault(v.path, "write it as "+form, "%s where a list belongs", describe(n))
+		r.fault(v.path, "write it as "+form, "expected a list, found %s", describe(n))
 		return
 	}
 	for i, item := range n.Content {
@@ -191,7 +191,7 @@ func (r *reader) oneOrList(v value, read func(value)) {
 func (r *reader) text(v value) string {
 	n := follow(v.node)
 	if n.Kind != yaml.ScalarNode {
-		r.fault(v.path, "", "%s where one value belongs", describe(n))
+		r.fault(v.path, "", "expected a single value, found %s", describe(n))
 		return ""
 	}
 	if isNull(n) || n.Value == "" {

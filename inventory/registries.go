@@ -145,7 +145,7 @@ func (r *reader) registry(v value, name string) string {
 	case errAddress != nil && len(content.IsDNS1123Subdomain(host)) > 0:
 		r.fault(v.path, "write it as docker.io or registry.example.org:5000", "%q is not the name of a registry", name)
 	case below || bare != name:
-		r.fault(v.path, "write "+bare, "%q is more than the name of a registry", name)
+		r.fault(v.path, "write "+bare, "%q must be only the name of a registry", name)
 	default:
 		return name
 	}
@@ -161,9 +161,9 @@ func (r *reader) mirror(v value) string {
 	u, err := url.Parse(s)
 	switch {
 	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.RawQuery+u.Fragment != "":
-		r.fault(v.path, "write it as https://mirror.example.org, with the path below which it has the images, if there is one", "not the URL of a mirror")
+		r.fault(v.path, "write it as https://mirror.example.org, followed by the mirror's path prefix, if it has one", "not the URL of a mirror")
 	case u.User != nil:
-		r.fault(v.path, "write its user and password into registries.servers", "a name or password in this file would be in every plan")
+		r.fault(v.path, "write its user and password into registries.servers", "a user name or password in this file would appear in every plan")
 	default:
 		return s
 	}
@@ -176,7 +176,7 @@ func (r *reader) registryServer(name string, v value) RegistryServer {
 		"ca": func(v value) { s.CA = r.textFile(v, certificates) },
 		"user": func(v value) {
 			if s.User = r.text(v); strings.Contains(s.User, ":") { // RFC 7617, section 2
-				r.fault(v.path, "", "%q has a colon, which ends the name of a user", s.User)
+				r.fault(v.path, "", "%q contains a colon, which a user name cannot contain", s.User)
 			}
 		},
 		"password": func(v value) { s.Password = r.password(v) },
@@ -193,7 +193,7 @@ func (r *reader) password(v value) Password {
 	const hint = "write {file: registry.password} or {variable: REGISTRY_PASSWORD}, of this computer"
 	var p Password
 	if follow(v.node).Kind == yaml.ScalarNode {
-		r.fault(v.path, hint, "a password in this file would be in every backup")
+		r.fault(v.path, hint, "a password in this file would be stored in every backup")
 		return p
 	}
 	r.mapping(v, map[string]func(value){

@@ -160,7 +160,7 @@ func (s Settings) SysctlOf(h Host) map[string]string {
 // entries reads a mapping with any keys.
 func (r *reader) entries(v value, what, example string, read func(key string, item value)) {
 	if n := follow(v.node); n.Kind != yaml.MappingNode {
-		r.fault(v.path, "write it as {"+example+"}", "%s where %s belong", describe(n), what)
+		r.fault(v.path, "write it as {"+example+"}", "expected %s, found %s", what, describe(n))
 		return
 	}
 	r.pairs(v, func(key string, _ *yaml.Node, item value) { read(key, item) })
@@ -206,11 +206,11 @@ func (r *reader) argument(v value, program, name string) {
 	field := r.fieldFor(program, name)
 	switch {
 	case !regexp.MustCompile(`^[a-z0-9][a-z0-9-]*$`).MatchString(name):
-		r.fault(v.path, "write it without dashes at the start, and its value after the colon: {event-ttl: 3h}", "%q is not the name of an argument", name)
+		r.fault(v.path, "write it without the leading dashes, and put its value after the colon: {event-ttl: 3h}", "%q is not the name of an argument", name)
 	case own && instead != "":
 		r.fault(v.path, "write "+instead, "muster sets this argument")
 	case own:
-		r.fault(v.path, "remove it", "the cluster does not work with another value than that of muster")
+		r.fault(v.path, "remove it", "the cluster works only with the value that muster sets")
 	case field != "":
 		r.fault(v.path, "write it there", "the configuration file has a field for it: %s", field)
 	}
@@ -347,7 +347,7 @@ func checkSettings(r *reader, f file) {
 		pods(child(h.path, "kubelet"), h.Kubelet)
 		for key, given := range map[string]bool{"kubelet": h.Kubelet != nil, "sysctl": h.Sysctl != nil} {
 			if given && len(h.Roles) > 0 && !h.IsNode() {
-				r.fault(child(h.path, key), "remove it, or write a file of /etc/sysctl.d yourself", "a host with only etcd is no node")
+				r.fault(child(h.path, key), "remove it, or write a file of /etc/sysctl.d yourself", "an etcd-only host is not a Kubernetes node")
 			}
 		}
 	}

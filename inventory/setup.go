@@ -182,7 +182,7 @@ func checkSetup(r *reader, f file) {
 			r.fault(at, "write a directory of its own for each", "%s and %s overlap", dirs.Etcd, dirs.Containerd)
 		}
 		if key := child(h.path, "containerd"); r.given(key) && len(h.Roles) > 0 && !h.IsNode() {
-			r.fault(key, "remove it", "a host with only etcd runs no containers")
+			r.fault(key, "remove it", "an etcd-only host runs no containers")
 		}
 	}
 }

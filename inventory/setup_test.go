@@ -49,7 +49,7 @@ func TestFaultsOfSetup(t *testing.T) {
 		{"dns: {upstream: [10.96.0.10]}", "", "DNS itself"},
 		{"dns: {upstream: [ns.example]}", "", "invalid name server"},
 		{"dns: {hosts: {a: [b]}}", "", "not an IP address"},
-		{"api: {serviceAccountIssuers: ['https://a'], oidc: {issuer: 'https://a', clientID: a}}", "", "api.oidc.issuer too"},
+		{"api: {serviceAccountIssuers: ['https://a'], oidc: {issuer: 'https://a', clientID: a}}", "", "is also api.oidc.issuer"},
 		{"manifests: ['https://example.org/a.yaml']", "", "download it"},
 		{"manifests: [file]", "kind: Pod", "no manifest"},
 		{"charts: [{name: a, archive: file}]", "<html>Not found</html>", "not a chart archive"},

@@ -97,7 +97,7 @@ func (s Settings) placesEvents() bool {
 
 func checkEvents(r *reader, f file) {
 	if f.inv.API.Events != "" && f.inv.Settings.placesEvents() {
-		r.fault("api.events", "remove one of them", "the argument etcd-servers-overrides has a place for Events, too")
+		r.fault("api.events", "remove one of them", "the argument etcd-servers-overrides also names an etcd for Events")
 	}
 }
 
@@ -132,7 +132,7 @@ func (r *reader) nodeMask(v value) int {
 	switch n := r.number(v); {
 	case n == 0 || n == defaultNodeMask:
 	case n < shortestNodeMask || n > longestNodeMask:
-		r.fault(v.path, "write 22 to 28", "%d is not a prefix length for the subnet of a node", n)
+		r.fault(v.path, "write 22 to 28", "%d is not a valid prefix length for a node's pod subnet", n)
 	default:
 		return n
 	}

@@ -27,7 +27,7 @@ func TestSettingsFollowTheSize(t *testing.T) {
 		{2, "size: 1000\napi: {events: shared}", "events false"},
 		{2, "size: 1000\n" + own, "events false"},
 		{2, "api: {events: separate}", "50 [10.244.0.0/16] by size false, events true"},
-		{2, "api: {events: separate}\n" + own, "has a place for Events, too"},
+		{2, "api: {events: separate}\n" + own, "also names an etcd for Events"},
 		{2, "size: 300\nnetwork: {pods: [10.244.0.0/16]}", "has room for 256 hosts of the 300"},
 		{2, "network: {nodeMask: 29}", "write 22 to 28"},
 		{2, "network: {nodeMask: 26}\nkubelet: {maxPods: 62}", "a node has addresses for 61 pods"},

@@ -47,7 +47,7 @@ func (r *reader) sshAt(v value, scope sshScope, hops int) sshText {
 	one := func(to *string, read func(value) string) func(value) {
 		return func(v value) {
 			if scope == defaultsOnly {
-				r.fault(v.path, "write it into the host's own ssh", "belongs to one host")
+				r.fault(v.path, "move it to the ssh section of the host", "belongs to one host")
 			}
 			*to = read(v)
 		}
@@ -66,7 +66,7 @@ func (r *reader) sshAt(v value, scope sshScope, hops int) sshText {
 		},
 		"local": func(v value) {
 			if scope != oneHost {
-				r.fault(v.path, "write it into the host's own ssh", "belongs to one host")
+				r.fault(v.path, "move it to the ssh section of the host", "belongs to one host")
 			}
 			s.Local, _ = r.boolean(v)
 		},
@@ -190,7 +190,7 @@ func (r *reader) firstContact(v value) string {
 	case "", Refuse, AcceptNew:
 		return s
 	case "no", "off", "yes", "true", "false":
-		r.fault(v.path, fmt.Sprintf("write %s or %s; a changed key is refused always", Refuse, AcceptNew), "%q is not a first-contact policy", s)
+		r.fault(v.path, fmt.Sprintf("write %s or %s; a changed key is always refused", Refuse, AcceptNew), "%q is not a first-contact policy", s)
 	default:
 		hint := fmt.Sprintf("policies: %s, %s", Refuse, AcceptNew)
 		if near := nearest.One(s, []string{Refuse, AcceptNew}); near != "" {
@@ -217,7 +217,7 @@ func (r *reader) hostKey(v value) string {
 	case strings.HasPrefix(v.path, "bundleKeys"):
 		hint = "copy the line of ~/.ssh/id_ed25519.pub of whoever signs bundles"
 	case strings.HasPrefix(v.path, "backup.recipients"):
-		hint = "copy the line of ~/.ssh/id_ed25519.pub of whoever may open backups"
+		hint = "copy the line of ~/.ssh/id_ed25519.pub of the person who may decrypt backups"
 	}
 	r.fault(v.path, hint, "not a public key (type and base64)")
 	return ""

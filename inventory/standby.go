@@ -18,7 +18,7 @@ func (r *reader) standby(v value) Standby {
 		"primary": func(v value) { s.Primary = r.beside(v, r.text(v)) },
 		"maxAge": func(v value) {
 			if s.MaxAge = r.seconds(v); s.MaxAge != 0 && s.MaxAge < minBackupInterval {
-				r.fault(v.path, "write 15m or more", "%s is less than the shortest time between two backups", s.MaxAge)
+				r.fault(v.path, "write 15m or more", "%s is less than the shortest backup interval", s.MaxAge)
 			}
 		},
 	})

@@ -54,5 +54,5 @@ func overcommitted(machines []Machine, room uint64) string {
 	if sum <= room>>20 {
 		return ""
 	}
-	return fmt.Sprintf("the machines may use %d MiB together, %s has %d: one dies if they do; --memory makes them smaller", sum, umlMemory, room>>20)
+	return fmt.Sprintf("the machines may use %d MiB in total, but %s has only %d, so a machine may crash; lower --memory", sum, umlMemory, room>>20)
 }

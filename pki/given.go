@@ -27,7 +27,7 @@ func CheckCA(cert, chain, key []byte, apiServer Request, now time.Time) error {
 		return err
 	}
 	if ca.NotAfter.Before(now.AddDate(0, 0, 30)) {
-		return fmt.Errorf("it expires on %s, in less than 30 days, and the cluster stops with it", ca.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("it expires on %s, in less than 30 days, and the cluster would then stop working", ca.NotAfter.Format(time.DateOnly))
 	}
 	file := slices.Concat(cert, chain)
 	all, err := parseCerts(file)

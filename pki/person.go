@@ -26,7 +26,7 @@ func ReservedUsers() []string { return []string{UserKubeletClient} }
 func Person(user string, groups []string, validity time.Duration) (Request, error) {
 	errs := []error{personal("user", user)}
 	if slices.Contains(ReservedUsers(), user) {
-		errs = append(errs, fmt.Errorf("user %q is one of the cluster's own programs: choose another name", user))
+		errs = append(errs, fmt.Errorf("user %q is reserved for a component of the cluster: choose another name", user))
 	}
 	for _, group := range groups {
 		errs = append(errs, personal("group", group))
@@ -47,9 +47,9 @@ func personal(kind, name string) error {
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || strings.TrimSpace(name) != name:
 		return fmt.Errorf("%s %q begins or ends with a space, or has control characters", kind, name)
 	case strings.HasPrefix(name, "system:"):
-		return fmt.Errorf("%s %q: names that begin with system: belong to Kubernetes, which gives them rights that no RoleBinding limits: choose another name", kind, name)
+		return fmt.Errorf("%s %q: names that begin with system: belong to Kubernetes, which gives them privileges that no RoleBinding limits: choose another name", kind, name)
 	case name == GroupAdmins:
-		return fmt.Errorf("%s %q has every right: an administrator of the cluster gets a certificate with `muster kubeconfig`, without a name", kind, name)
+		return fmt.Errorf("%s %q has full privileges: an administrator of the cluster gets a certificate with `muster kubeconfig`, without a name", kind, name)
 	case strings.HasPrefix(name, "muster:"):
 		return fmt.Errorf("%s %q: names that begin with muster: belong to the cluster's own programs: choose another name", kind, name)
 	}

@@ -25,7 +25,7 @@ func TestPersonHasNoNameWithRights(t *testing.T) {
 		{"alice", "system:masters", time.Hour, "belong to Kubernetes"},
 		{"alice", pki.GroupAdmins, time.Hour, "`muster kubeconfig`, without a name"},
 		{"muster:balancer:w-1", "", time.Hour, "the cluster's own programs"},
-		{pki.UserKubeletClient, "", time.Hour, "the cluster's own programs"},
+		{pki.UserKubeletClient, "", time.Hour, "a component of the cluster"},
 		{"a\nb", "", time.Hour, "control characters"},
 		{"alice ", "", time.Hour, "a space"},
 		{"alice", "", 0, "from 1m to 8760h"},

@@ -147,7 +147,7 @@ func (r Request) extKeyUsages() ([]x509.ExtKeyUsage, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("certificate %s: no usage: a certificate without one is good for everything", r.Name)
+		return nil, fmt.Errorf("certificate %s: no usage: a certificate without one is valid for any purpose", r.Name)
 	}
 	return out, nil
 }

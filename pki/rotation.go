@@ -91,7 +91,7 @@ func NewBridge(formerCert, formerKey, newCert []byte, now time.Time) ([]byte, er
 		return nil, errors.New("sign a new CA: the former one has pathlen:0: renew its certificate with the same key and pathlen:1, and apply that first")
 	}
 	if samePublic(former.PublicKey, next.PublicKey) {
-		return nil, errors.New("the new CA has the key of the former one: write another into the inventory's certificates.ca, or remove that entry")
+		return nil, errors.New("the new CA has the same key as the old one: set another CA in the inventory's certificates.ca, or remove that entry")
 	}
 	template, err := template(now, min(former.NotAfter.Sub(now), next.NotAfter.Sub(now)))
 	if err != nil {

@@ -116,7 +116,7 @@ func (s *Service) sourceRanges(in *corev1.Service) []netip.Prefix {
 	for _, text := range texts {
 		_, cidr, err := netutils.ParseCIDRSloppy(strings.TrimSpace(text))
 		if err != nil {
-			s.Faults = append(s.Faults, fmt.Sprintf("loadBalancerSourceRanges: %q is no prefix like 10.0.0.0/8; it is ignored", text))
+			s.Faults = append(s.Faults, fmt.Sprintf("loadBalancerSourceRanges: %q is not a CIDR such as 10.0.0.0/8; it is ignored", text))
 			continue
 		}
 		bits, _ := cidr.Mask.Size()

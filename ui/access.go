@@ -31,7 +31,7 @@ const cookieName = "muster"
 // newAccess announces the first link.
 func newAccess(address string, o Options, next http.Handler) *access {
 	a := &access{address: address, options: o, next: next, sessions: map[string]string{}}
-	o.Logf("Open this link in a browser; it works once. Ctrl-C ends the pages.")
+	o.Logf("Open this link in a browser; it works once. Press Ctrl-C to stop the server.")
 	a.announce()
 	return a
 }

@@ -31,7 +31,7 @@ func (p partial[T]) warn(s *section, empty string) string {
 		return empty
 	}
 	s.note(bad, "This is not complete: some of it could not be read", p.missing...)
-	return "What could be read has none."
+	return "The part that could be read has none."
 }
 
 func etcdPage(r *request) {

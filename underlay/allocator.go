@@ -281,7 +281,7 @@ func (a *Allocator) report(ctx context.Context, p pod, f family) error {
 		return nil
 	}
 	message := fmt.Sprintf("all %s addresses for pods are in use: add some to network.underlay.addresses in the inventory and run `muster apply`, "+
-		"or end pods that need none", f)
+		"or delete pods that do not need one", f)
 	if err := a.warn(ctx, p, "NoAddress", message); err != nil {
 		return err
 	}

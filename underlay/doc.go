@@ -40,7 +40,7 @@ func wants(namespaces []string, namespace string, a annotations) (bool, error) {
 	case "":
 		return slices.Contains(namespaces, namespace) || namespace != "kube-system" && slices.Contains(namespaces, inventory.AnyNamespace), nil
 	default:
-		return false, fmt.Errorf("annotation muster-project.github.io/network of the pod: %q is no network: write %s or %s", a.Network, inventory.UnderlayCNI, inventory.Flannel)
+		return false, fmt.Errorf("annotation muster-project.github.io/network of the pod: %q is not a known network: write %s or %s", a.Network, inventory.UnderlayCNI, inventory.Flannel)
 	}
 }
 

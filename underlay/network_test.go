@@ -324,7 +324,7 @@ func moves(t *testing.T, from, to *node, former container) (next container) {
 	t.Helper()
 	next = container{NsHandle: netnstest.New(t), name: former.name}
 	to.assign(next.name, fixed4, fixed6)
-	if _, err := to.add(next); err == nil || !strings.Contains(err.Error(), fixed4+" is used by the machine with the hardware address") {
+	if _, err := to.add(next); err == nil || !strings.Contains(err.Error(), fixed4+" is in use by the machine with the MAC address") {
 		t.Fatalf("while the former host still answers: %v", err)
 	}
 	to.remove(next)

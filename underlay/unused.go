@@ -82,8 +82,8 @@ func answered(link netlink.Link, all []netip.Addr) error {
 				errs = append(errs, fmt.Errorf("%s is used by another pod of this host, which has to end first", a))
 				continue
 			}
-			errs = append(errs, fmt.Errorf("%s is used by the machine with the hardware address %s: end the pod there, or the machine; "+
-				"if it is none of this cluster, remove the address from network.underlay.addresses in the inventory", a, e.HardwareAddr))
+			errs = append(errs, fmt.Errorf("%s is in use by the machine with the MAC address %s: stop the pod there, or turn the machine off; "+
+				"if the machine is not part of this cluster, remove the address from network.underlay.addresses in the inventory", a, e.HardwareAddr))
 		}
 	}
 	return errors.Join(errs...)

@@ -65,7 +65,7 @@ func describe(u apiuse.Use, since time.Time) string {
 	}
 	switch {
 	case len(clients) == 0 && since.IsZero():
-		return text + ": there is no audit log with the clients"
+		return text + ": there is no audit log that names the clients"
 	case len(clients) == 0:
 		return fmt.Sprintf("%s: the audit log, which begins on %s, has no client", text, since.UTC().Format(apiuse.TimeFormat))
 	}

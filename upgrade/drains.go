@@ -87,7 +87,7 @@ func refusals(node string, pods []*eviction.Pod, protecting func(eviction.Pod) [
 	for _, p := range pods {
 		budgets := protecting(*p)
 		if len(budgets) > 1 && p.Status.Phase != "Pending" {
-			blocking[fmt.Sprintf("%s has %d budgets, such as %s, and Kubernetes evicts only pods with one", p, len(budgets), budgets[0])] = true
+			blocking[fmt.Sprintf("%s has %d disruption budgets, such as %s, and Kubernetes cannot evict a pod that has more than one", p, len(budgets), budgets[0])] = true
 		}
 		if len(budgets) != 1 {
 			continue

@@ -24,14 +24,14 @@ var (
 	removedAPIs = check{
 		Name: "removed-apis", Severity: preflight.Error, Wanted: "no requests for APIs that the new version lacks",
 		Remedy: "change these clients to a later version of the API (https://kubernetes.io/docs/reference/using-api/deprecation-guide/); " +
-			"if they were changed since, or do not matter, `--ignore removed-apis` goes on",
+			"if they were changed since, or do not matter, pass `--ignore removed-apis`",
 	}
 	deprecatedAPIs = check{
 		Name: "deprecated-apis", Severity: preflight.Warning, Wanted: "no requests for deprecated APIs",
 		Remedy: "the new version still has them: change these clients before a later upgrade",
 	}
 	blockingBudgets = check{
-		Name: "blocking-budgets", Severity: preflight.Error, Wanted: "disruption budgets that allow to evict a pod",
+		Name: "blocking-budgets", Severity: preflight.Error, Wanted: "disruption budgets that allow an eviction",
 		Remedy: "the node could never be drained: run more of its pods, or change or delete the budget",
 	}
 	waitingBudgets = check{
@@ -39,16 +39,16 @@ var (
 		Remedy: "the drain waits until other pods are ready: find out why they are not",
 	}
 	unmanagedPods = check{
-		Name: UnmanagedPods, Severity: preflight.Error, Wanted: "a controller for each pod that starts it elsewhere",
-		Remedy: "save what is needed and delete them, or go on with `--delete-unmanaged`",
+		Name: UnmanagedPods, Severity: preflight.Error, Wanted: "a controller for each pod, which recreates it on another node",
+		Remedy: "save what is needed and delete them, or pass `--delete-unmanaged`",
 	}
 	localData = check{
 		Name: LocalData, Severity: preflight.Error, Wanted: "no pods with emptyDir volumes, which are deleted with the pod",
-		Remedy: "go on with `--delete-local-data` if they are only caches; otherwise save them first",
+		Remedy: "pass `--delete-local-data` if they are only caches; otherwise save them first",
 	}
 	singleReplicas = check{
 		Name: "single-replicas", Severity: preflight.Warning, Wanted: "ready pods on two nodes, so that one serves while the other moves",
-		Remedy: "they do not serve until their pods have started elsewhere, usually for some seconds: run more pods, with a disruption budget, or upgrade when that does not matter",
+		Remedy: "these workloads are down until their pods have started elsewhere, usually for a few seconds: add replicas and a disruption budget, or upgrade when downtime is acceptable",
 	}
 )
 

@@ -52,7 +52,7 @@ func certificates(value string) (problem, hint string) {
 	const want = "write `ca: |`, and below it the lines from -----BEGIN CERTIFICATE----- to -----END CERTIFICATE-----"
 	switch n, ok := pemcerts.Count([]byte(value)); {
 	case !ok:
-		return "has a part that is not a certificate", want
+		return "contains a PEM block that is not a certificate", want
 	case n == 0:
 		return "is not a certificate", want
 	}

@@ -81,7 +81,7 @@ func OtherDisk(backups string, t backup.Target) error {
 		device[i] = uint64(info.Dev)
 	}
 	if device[0] == device[1] {
-		return fmt.Errorf("target %s: %s is on the disk of the backups themselves, and would be lost with them: mount a network file system or another disk there", t.Name, t.Directory)
+		return fmt.Errorf("target %s: %s is on the same disk as the backups, and would be lost with them: mount a network file system or another disk there", t.Name, t.Directory)
 	}
 	return nil
 }

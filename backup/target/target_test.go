@@ -164,9 +164,9 @@ func TestDirectory(t *testing.T) {
 func TestAShareThatIsNotMounted(t *testing.T) {
 	dir := t.TempDir()
 	for want, c := range map[string]backup.Target{
-		"":                 {Name: "nfs", Directory: dir, SameDisk: true},
-		"on the disk of":   {Name: "nfs", Directory: dir},
-		"read /nonexisten": {Name: "nfs", Directory: "/nonexistent"},
+		"":                    {Name: "nfs", Directory: dir, SameDisk: true},
+		"on the same disk as": {Name: "nfs", Directory: dir},
+		"read /nonexisten":    {Name: "nfs", Directory: "/nonexistent"},
 	} {
 		err := target.OtherDisk(t.TempDir(), c)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {

@@ -138,7 +138,7 @@ func (b builder) refuseForeign(out string) error {
 	}
 	for _, e := range entries {
 		if e.Name() != "blobs" && e.Name() != "oci-layout" {
-			return fmt.Errorf("%s holds %s and is no bundle: name an empty or new directory with --out", out, e.Name())
+			return fmt.Errorf("%s holds %s and is not a bundle: name an empty or new directory with --out", out, e.Name())
 		}
 	}
 	if err := os.MkdirAll(filepath.Join(out, "blobs", "sha256"), 0o755); err != nil {

@@ -237,7 +237,7 @@ func TestBuildRefusesAForeignDirectory(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(y.options.Out, 0o755), os.WriteFile(filepath.Join(y.options.Out, "thesis.txt"), nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := y.build(t, []recipe{fileRecipe("a", "1")}); err == nil || !strings.Contains(err.Error(), "holds thesis.txt and is no bundle") {
+	if _, err := y.build(t, []recipe{fileRecipe("a", "1")}); err == nil || !strings.Contains(err.Error(), "holds thesis.txt and is not a bundle") {
 		t.Errorf("got %v", err)
 	}
 }

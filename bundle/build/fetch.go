@@ -40,7 +40,7 @@ const releasedPrefix = "release of "
 // file, in case their server is not trusted.
 func newFetch(o download.Origin, checksums string) (fetch, error) {
 	if checksums == "" && o.Insecure() {
-		return fetch{}, fmt.Errorf("release files: with http anybody on the way to %s can change them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
+		return fetch{}, fmt.Errorf("release files: over http, anyone between this computer and %s can alter them: use https, or name a file with their SHA256 with --checksums", o.Name(""))
 	}
 	if checksums == "" {
 		return fetch{origin: o}, nil

@@ -86,7 +86,7 @@ func TestCAOfTheInventory(t *testing.T) {
 
 	rotate := cluster.RotateCA{Step: cluster.TrustBoth, To: pki.New}
 	f.beside("ca.key", ca.Key)
-	f.reaches(rotate, "has the key of the former one")
+	f.reaches(rotate, "has the same key as the old one")
 	next := catest.New(t, "next", &root)
 	f.beside("ca.crt", next.Cert+root.Cert)
 	f.beside("ca.key", next.Key)

@@ -91,7 +91,7 @@ func (r *reading) completeHosts() {
 			h.SSH.Port = 0
 		}
 		if key := h.SSH.Key; key != "" && !filepath.IsAbs(key) && key[0] != '~' {
-			r.Note("A relative ssh.key begins at the directory of the new file.")
+			r.Note("A relative ssh.key is resolved from the directory of the new file.")
 		}
 		if api != "" && port != apiPort && (api == h.Name || slices.Contains(h.Address, api)) {
 			r.Set(net.JoinHostPort(api, apiPort), "api", "endpoint")

@@ -65,7 +65,7 @@ func (r *reading) clusterConfiguration(doc tree) {
 		r.Set(validity, "certificates", "validity")
 	}
 	if doc.take("etcd", "external") != nil {
-		r.Leave("etcd.external", "muster has etcd on hosts of the cluster: 1, 3 or 5 of them need the role etcd")
+		r.Leave("etcd.external", "muster runs etcd on the cluster's own hosts: 1, 3 or 5 of them need the role etcd")
 	}
 	if dir := doc.text("etcd", "local", "dataDir"); dir != "" && dir != "/var/lib/etcd" {
 		r.Leave("etcd.local.dataDir", "for a new cluster, write it as dataDirs.etcd")

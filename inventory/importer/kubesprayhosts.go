@@ -78,7 +78,7 @@ func (r *reading) kubespray(inv *ansible.Inventory, path string) error {
 	r.shareKubelet()
 	r.clusterVariables(all)
 	for _, name := range inv.Unread {
-		r.Leave(name, "write what matters of it into this file")
+		r.Leave(name, "copy the settings that you need into this file")
 	}
 	return nil
 }

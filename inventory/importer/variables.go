@@ -79,7 +79,7 @@ func (r *reading) clusterVariables(hosts []variables) {
 	}
 }
 
-const usual = "not read; switched off, a default, or only about kubespray itself"
+const usual = "not imported: disabled, a default, or only relevant to kubespray itself"
 
 var (
 	password = regexp.MustCompile(`^ansible_\w*pass(word)?$`)
@@ -104,7 +104,7 @@ func whyUnread(name string, value any) string {
 	case known && text(value) == standard, !known && isBoolean && !on && text(value) != "0", ofKubespray.MatchString(name):
 		return usual
 	case ofOption.MatchString(name):
-		return "not read; about programs that muster does not install"
+		return "not imported: these configure programs that muster does not install"
 	}
 	return ""
 }

@@ -71,20 +71,20 @@ func checks() []check {
 		{"identity", fatal, false, identity, "the networks, addresses, directories and keys that muster uses", "correct the inventory where it has a key for that; otherwise change the cluster first"},
 		{"keys", fatal, false, keys, "the same CAs and key of service accounts, with their private keys, on all control planes", "copy the missing files there: muster signs certificates itself, and does not work with an external CA"},
 		{"encryption", fatal, false, encrypted, "no encryption in etcd, or the same local keys for Secrets on all control planes", "change the configuration and write all objects again (https://kubernetes.io/docs/tasks/administer-cluster/decrypt-data/)"},
-		{"etcd", fatal, false, members, "a healthy member on each control plane, of a version that the bundle's can replace", "repair etcd, or change the image in /etc/kubernetes/manifests/etcd.yaml on one host after the other"},
+		{"etcd", fatal, false, members, "a healthy member on each control plane, of a version that the bundle's can replace", "repair etcd, or change the image in /etc/kubernetes/manifests/etcd.yaml, one host at a time"},
 		{"runtime", fatal, false, runtime, "containerd with its usual directories, for Kubernetes only, and not newer than the bundle's", "change the node first, or remove it and add it with `muster join` afterwards"},
 		{"network", fatal, true, network, "the cluster's pod network, service proxy and DNS address", "write these values; `muster apply` can change the backend and the proxy afterwards"},
 		{"node-network", fatal, false, nodeNetwork, "pods with addresses of network.pods, and flannel alone, on the node's address, with a firewall that forwards", "correct the inventory; with network: {cni: custom} the pod network stays as it is"},
 		{"free-ports", fatal, false, freePorts, "no other program on the ports and addresses of muster's services", "stop the program, which ss -ltnp shows; set api.vip after the adoption"},
 		{"certificate-names", loss, false, certificateNames, "all names of the API server in its new certificate", "add them to the inventory: clients that use them would fail"},
-		{"arguments", loss, false, arguments, "all arguments of kubeadm's programs in the inventory", "write them below `arguments`, where `muster inventory check` names the key for those that have one; then accept the rest with --ignore"},
+		{"arguments", loss, false, arguments, "all arguments of kubeadm's programs in the inventory", "add them under `arguments`; `muster inventory check` tells you which ones have an inventory key instead. Accept the rest with --ignore"},
 		{"kubelet-settings", loss, false, kubeletSettings, "all settings of the kubelet in the inventory", "write them below `kubelet`, for all hosts or for one"},
 		{"runtime-settings", loss, false, runtimeSettings, "no settings of containerd that muster's configuration lacks", "write registries below `registries`; files in /etc/containerd/certs.d stay in use. Write other runtimes and settings below `containerd`; then accept this with --ignore"},
 		{"static-pods", loss, false, staticPods, "no other static pods than kubeadm's", "keep them with kubelet: {staticPodPath: " + templates.StaticPodsDir + "}; otherwise they end"},
 		{"kubelet-certificates", loss, false, kubeletCertificates, "no clients that verify kubelets with the cluster's CA", "kubelets get certificates of " + phases.PKI(pki.KubeletServing.CertFile()) + ": pods get that CA with their service account: restart programs such as metrics-server and Prometheus after the adoption"},
 		{"corefile", loss, true, corefile, "kubeadm's configuration of CoreDNS", "muster replaces the ConfigMap coredns: write these settings below `dns`; then accept this with --ignore"},
-		{"reserved", loss, false, reserved, "room for the node's pods beside what muster reserves for the host", "move some pods, or write less as kubelet: {kubeReserved: {cpu: ..., memory: ...}}: a kubelet that starts ends the pods that do not fit"},
-		{"cgroup-driver", warning, false, cgroupDriver, "the cgroup driver systemd", "the pods of the node cannot continue: it is drained in its turn if there is another worker, and the rest start again"},
+		{"reserved", loss, false, reserved, "room for the node's pods beside what muster reserves for the host", "move some pods, or reserve less with kubelet: {kubeReserved: {cpu: ..., memory: ...}}: when the kubelet starts, it evicts the pods that do not fit"},
+		{"cgroup-driver", warning, false, cgroupDriver, "the cgroup driver systemd", "the node's pods cannot keep running: muster drains the node if there is another worker, and restarts the remaining pods"},
 		{"endpoint", warning, true, endpoint, "the cluster's controlPlaneEndpoint as api.endpoint", "write it if `muster kubeconfig` should use it; existing kubeconfigs keep working"},
 		{"external-ips", warning, true, externalIPs, "no Services with externalIPs, or api: {externalIPs: true}", "they keep working, but the API server will refuse new addresses"},
 	}
@@ -165,7 +165,7 @@ func (s *subject) identify() string {
 	case s.objects == nil && s.facts.Cluster != "":
 		return ""
 	case s.kubeadm == nil:
-		return "kubeadm has not set it up"
+		return "it was not installed with kubeadm"
 	case s.objects == nil && s.host.Has(inventory.ControlPlane) && !s.kubeadm.Has(inventory.APIServer):
 		return "it is no control plane"
 	case s.objects == nil:

@@ -49,7 +49,7 @@ func TestCheck(t *testing.T) {
 			w.edit("encapsulation: always", "cni: custom, proxy: none")
 		}},
 		{"", func(w *world) { w.begun("cp-1", apiServer); w.objects = nil }},
-		{"error w-1 kubeadm-node: kubeadm has not set it up", func(w *world) { w.facts["w-1"] = facts.Facts{} }},
+		{"error w-1 kubeadm-node: it was not installed with kubeadm", func(w *world) { w.facts["w-1"] = facts.Facts{} }},
 		{"error w-2 kubeadm-node: it is not Ready", func(w *world) { w.objects.Nodes[4].Status.Conditions = nil }},
 		{"error w-2 kubeadm-node: its node has another address: write address: [10.77.0.22]", func(w *world) { w.edit("10.77.0.22", "10.77.0.23") }},
 		{"error cp-1 other-nodes: w-2 (10.77.0.22)", func(w *world) { w.lines = w.lines[:len(w.lines)-1] }},

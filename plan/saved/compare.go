@@ -84,7 +84,7 @@ func (p Plan) Rest(now Plan) Plan {
 func (s Step) compare(now Step) string {
 	switch {
 	case s.State != now.State:
-		return "its state could be read either then or now, but not both times"
+		return "its state could be read only when the plan was saved, or only now"
 	case s.Wanted != now.Wanted:
 		return "it would have another result now"
 	case s.Present != now.Present:
@@ -92,7 +92,7 @@ func (s Step) compare(now Step) string {
 	case s.Restarts != now.Restarts:
 		return "whether it restarts a running service has changed"
 	}
-	return "its difference is not the one in the file"
+	return "its diff is not the one in the saved plan"
 }
 
 // key identifies a step. A task may have several with the same text.

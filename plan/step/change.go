@@ -50,7 +50,7 @@ type change struct {
 }
 
 // errNoInverse reports that the state which a step overwrites cannot be expressed as steps.
-var errNoInverse = errors.New("the present state cannot be kept")
+var errNoInverse = errors.New("the current state cannot be saved")
 
 // invertible is a step whose changes can be shown and undone.
 type invertible interface {

@@ -104,7 +104,7 @@ func credentials(kubeconfig string) (*rest.Config, error) {
 	if kubeconfig == "" {
 		config, err := rest.InClusterConfig()
 		if errors.Is(err, rest.ErrNotInCluster) {
-			return nil, errors.New("clientConnection.kubeconfig is not set, and this is no pod: name a kubeconfig file there")
+			return nil, errors.New("clientConnection.kubeconfig is not set, and this process is not in a pod: set it to a kubeconfig file")
 		}
 		return config, err
 	}

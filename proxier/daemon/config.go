@@ -170,7 +170,7 @@ func (c *config) addresses(in *kubeproxy.KubeProxyConfiguration, f *faults) {
 		return
 	}
 	if slices.Contains(in.NodePortAddresses, "primary") {
-		f.add("nodePortAddresses: primary stands alone or not at all")
+		f.add("nodePortAddresses: primary cannot be combined with other values")
 		return
 	}
 	c.NodePorts = f.prefixes("nodePortAddresses", in.NodePortAddresses)

@@ -230,7 +230,7 @@ func TestNotAConfiguration(t *testing.T) {
 		header + "mode: [ipvs]\n":                           "mode",
 		header + "mode: ipvs\nmode: ipvs\n":                 "mode",
 		header + "ipvs: {Scheduler: rr}\n":                  `unknown field "ipvs.Scheduler"`,
-		header + "nodePortAddresses: [primary, 10.0.0.0/8]": "nodePortAddresses: primary stands alone",
+		header + "nodePortAddresses: [primary, 10.0.0.0/8]": "nodePortAddresses: primary cannot be combined",
 		":": "",
 	} {
 		if _, err := parseConfig([]byte(text), testHost()); err == nil || !strings.Contains(err.Error(), want) {

@@ -19,7 +19,7 @@ const configTick = 5 * time.Second
 
 // errConfigChanged ends the program, like a change ends kube-proxy: the service
 // manager starts it again, and nothing in the kernel changes meanwhile.
-var errConfigChanged = errors.New("the configuration file changed: ending, to be started with the new one")
+var errConfigChanged = errors.New("the configuration file changed: exiting in order to restart with it")
 
 // configWatch waits until the content of the configuration file changes.
 type configWatch struct {
@@ -50,7 +50,7 @@ func (w configWatch) run(ctx context.Context) error {
 			continue
 		}
 		if err := w.check(data); err != nil {
-			w.log.Error("the configuration file changed and has faults; the previous one is still used", "file", w.path, "faults", err)
+			w.log.Error("the configuration file changed and is invalid; the previous one is still used", "file", w.path, "faults", err)
 			continue
 		}
 		return fmt.Errorf("%s: %w", w.path, errConfigChanged)

@@ -62,9 +62,9 @@ func (s *surveyCache) run(ctx context.Context) {
 
 func (s *surveyCache) tell(now proxier.Survey) {
 	for _, c := range s.reporter.conflicts(now.Conflicts) {
-		s.log.Warn("two Services want one frontend; the older one has it", "frontend", c.Frontend.String(), "has", c.Winner.Service.String(), "wants", c.Loser.Service.String())
+		s.log.Warn("two Services use the same frontend; the older one keeps it", "frontend", c.Frontend.String(), "has", c.Winner.Service.String(), "wants", c.Loser.Service.String())
 	}
 	for _, f := range s.reporter.faults(now.Faults) {
-		s.log.Warn("a Service asks for something it cannot have", "service", f.Service.String(), "what", f.What)
+		s.log.Warn("a Service requests something that the proxy cannot provide", "service", f.Service.String(), "what", f.What)
 	}
 }

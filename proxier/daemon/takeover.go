@@ -85,10 +85,10 @@ func clearKubeProxy(ctx context.Context, o options, log *slog.Logger) (err error
 		return err
 	}
 	for _, what := range r.Unseen {
-		log.Warn("something of kube-proxy cannot be cleared from here", "what", what)
+		log.Warn("some of kube-proxy's rules cannot be removed by this process", "what", what)
 	}
 	if r.Nothing(o.calico) {
-		log.Info("there is nothing of kube-proxy to clear")
+		log.Info("kube-proxy has left nothing to remove")
 		return nil
 	}
 	log.Info("clearing what kube-proxy left", "mode", r.Mode(), "found", r.String())

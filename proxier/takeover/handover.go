@@ -77,6 +77,6 @@ func (h *Handover) log(r Remains, last *Remains) {
 		h.Log.Warn("a chain of kube-proxy is kept", "chain", chain, "why", why)
 	}
 	for _, what := range r.Unseen {
-		h.Log.Warn("something of kube-proxy cannot be cleared from here", "what", what)
+		h.Log.Warn("some of kube-proxy's rules cannot be removed by this process", "what", what)
 	}
 }

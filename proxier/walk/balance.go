@@ -17,7 +17,7 @@ func refuse(w *walker) bool {
 		return false
 	}
 	if cidr, ours := w.within(proxier.SetServiceCIDRs, w.packet.Dest.Addr()); ours && !w.in(proxier.SetFrontends) {
-		return w.end(Refused, hook, "%s is in %s and is no frontend", w.frontend(), cidr)
+		return w.end(Refused, hook, "%s is in %s and is not a frontend", w.frontend(), cidr)
 	}
 	if w.in(proxier.SetDrop) {
 		return w.end(Dropped, hook, "%s has a Local policy, and its endpoints are on other nodes", w.frontend())

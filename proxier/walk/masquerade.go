@@ -23,7 +23,7 @@ func mark(w *walker) bool {
 		w.step("prerouting", "all clients of %s are masqueraded", cidr)
 	case !w.reachesPods():
 		w.marked = true
-		w.step("prerouting", "%s is no pod and asks for an address in %s: masqueraded", w.packet.Source, cidr)
+		w.step("prerouting", "%s is not a pod and connects to an address in %s: masqueraded", w.packet.Source, cidr)
 	}
 	return false
 }

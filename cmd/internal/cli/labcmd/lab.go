@@ -155,7 +155,7 @@ func (o *labDownOptions) run(ctx context.Context, s console.Streams, _ []string)
 	var errs []error
 	for _, n := range names {
 		if !slices.Contains(known, n) {
-			fmt.Fprintf(s.Err, "there is no lab %s; what may be left of one is removed\n", n)
+			fmt.Fprintf(s.Err, "there is no lab %s; any leftovers were removed\n", n)
 		}
 		err := lab.Down(ctx, n)
 		if err == nil && slices.Contains(known, n) {
