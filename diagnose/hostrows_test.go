@@ -5,6 +5,7 @@ package diagnose_test
 import (
 	"errors"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/diagnose"
@@ -76,6 +77,12 @@ func apiRows() []row {
 			w.stop("etcd.service", `{"level":"info","msg":"starting"}`+"\n"+`{"level":"fatal","msg":"discovery failed","error":"member has already been bootstrapped"}`)
 			return w.ready()
 		}, evidence: "already been bootstrapped"},
+		{fault: "unit-down", find: func(w *world) *diagnose.Finding {
+			const attempt = "containerd.service: Failed to load environment files: No such file or directory\n" +
+				"containerd.service: Failed with result 'resources'.\nFailed to start containerd.service - containerd container runtime.\n"
+			w.stop("containerd.service", "Started containerd.service\nlevel=error msg=\"from before the fault\"\n"+strings.Repeat(attempt, 3))
+			return w.node("Ready")
+		}, evidence: "Failed to load environment files"},
 		{fault: "disk-full", find: func(w *world) *diagnose.Finding {
 			w.stop("containerd.service", "level=fatal msg=\"write /var/lib/containerd/x: no space left on device\"\n")
 			return w.node("Ready")
