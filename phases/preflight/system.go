@@ -136,6 +136,9 @@ func (f family) packagesOf(programs []string) []string {
 // remedyFor returns the remedy of a check, with the command of the host's own system if that is
 // known.
 func (c check) remedyFor(s subject) string {
+	if c.name == "unit-overrides" && s.facts.Cluster != "" { // Fixes leaves the hosts of a cluster alone
+		return "if the drop-in is not meant for this cluster or the service fails, delete or correct the drop-in; then run `systemctl daemon-reload` and restart the service"
+	}
 	f, known := familyOf(s.facts)
 	if !known {
 		return c.remedy
