@@ -137,7 +137,7 @@ func (f family) packagesOf(programs []string) []string {
 // known.
 func (c check) remedyFor(s subject) string {
 	if c.name == "unit-overrides" && s.facts.Cluster != "" { // Fixes leaves the hosts of a cluster alone
-		return "if the drop-in is not meant for this cluster or the service fails, delete or correct the drop-in; then run `systemctl daemon-reload` and restart the service"
+		return "delete or correct the drop-in, run `systemctl daemon-reload`, and restart the service. A drop-in that you need can stay if the service works"
 	}
 	f, known := familyOf(s.facts)
 	if !known {

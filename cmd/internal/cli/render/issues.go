@@ -54,7 +54,7 @@ func issueText(issue cluster.Issue) string {
 		}
 	}
 	if issue.Otherwise != "" {
-		text += prose.Wrap("  ", "if they remain: "+issue.Otherwise)
+		text += prose.Wrap("  ", "if the symptoms remain: "+issue.Otherwise)
 	}
 	return text
 }
