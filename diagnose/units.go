@@ -80,8 +80,8 @@ var bad = regexp.MustCompile(`^[EF]\d{4} |level=(error|fatal)| load plugin" erro
 // duplicates.
 var head = regexp.MustCompile(`^[IWEF]\d{4} [\d:.]+ +\d+ |^time="[^"]*" `)
 
-// started matches systemd's messages about an attempt to start a unit. If systemd cannot even run the program, it logs only the failure.
-var started = regexp.MustCompile(`(?m)^(Starting|Started|Failed to start) `)
+// started matches systemd's messages about an attempt to start a unit. If systemd cannot even run the program, it logs only that result.
+var started = regexp.MustCompile(`(?m)^Start(ing|ed) |^\S+: Failed with result 'resources'`)
 
 // shown is the maximum number of log lines in a finding.
 const shown = 5
