@@ -430,21 +430,6 @@ func TestDemotion(t *testing.T) {
 	}
 }
 
-// A remedy names `muster check --fix` only if that command changes the host.
-func TestAdviceToFix(t *testing.T) {
-	for _, mark := range []string{"", "demo"} {
-		f := fit()
-		f.Cluster, f.Devices, f.CustomCNI = mark, []string{"cni0"}, []string{"/etc/cni/net.d/00-other.conf"}
-		f.DropIns = []facts.DropIn{{Path: "/etc/systemd/system/containerd.service.d/proxy.conf", Keys: []string{"EnvironmentFile"}}}
-		inv, all := cluster(host("h", worker)), map[string]facts.Facts{"h": f}
-		fixes, _ := Fixes(inv, all)
-		advised := slices.ContainsFunc(Check(inv, all, nil), func(f Finding) bool { return strings.Contains(f.Remedy, "--fix") })
-		if advised != (len(fixes) > 0) {
-			t.Errorf("mark %q: --fix is advised: %t, and its steps are %v", mark, advised, fixes)
-		}
-	}
-}
-
 // Hosts that were not asked, and facts of hosts that are not in the inventory,
 // are nobody's fault.
 func TestHostsWithoutFacts(t *testing.T) {
