@@ -140,8 +140,8 @@ func (d *Drift) addUnanswered(c *Cluster, s State) {
 }
 
 func (d *Drift) addReport(r plan.Report) {
-	d.Report = r
-	for _, t := range r.Tasks {
+	d.Report = withoutRenewals(r)
+	for _, t := range d.Report.Tasks {
 		host := t.Task.About()
 		if t.Err != nil {
 			d.Unknown[host] = cmp.Or(d.Unknown[host], t.Err.Error())
@@ -154,6 +154,23 @@ func (d *Drift) addReport(r plan.Report) {
 			}
 		}
 	}
+}
+
+// withoutRenewals counts certificates that are merely due as unchanged. Hosts renew them by themselves.
+func withoutRenewals(r plan.Report) plan.Report {
+	r.Tasks = slices.Clone(r.Tasks)
+	for i, t := range r.Tasks {
+		r.Tasks[i].Pending, r.Tasks[i].WouldChange = nil, nil
+		for _, e := range t.Pending {
+			if e.Difference == step.RenewalDue {
+				r.Unchanged++
+				continue
+			}
+			r.Tasks[i].Pending = append(r.Tasks[i].Pending, e)
+			r.Tasks[i].WouldChange = append(r.Tasks[i].WouldChange, e.Text)
+		}
+	}
+	return r
 }
 
 // Err returns a *DriftError unless all hosts are known to be as the inventory says.

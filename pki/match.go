@@ -47,6 +47,18 @@ func Matches(certPEM, keyPEM, caPEM []byte, r Request, now time.Time) error {
 	return nil
 }
 
+// OnlyDue reports whether a certificate matches its request except that it is due for renewal, and is not overdue yet.
+func OnlyDue(certPEM, keyPEM, caPEM []byte, r Request, now time.Time) bool {
+	cert, err := parseCert(certPEM)
+	if err != nil || validNow(cert, now) != nil || Overdue(cert.NotBefore, cert.NotAfter, now) {
+		return false
+	}
+	return fresh(cert, now) != nil && Matches(certPEM, keyPEM, caPEM, r, cert.NotBefore) == nil
+}
+
+// Overdue reports whether a host should have renewed a certificate with this period of validity by now.
+func Overdue(from, until, now time.Time) bool { return until.Sub(now) < until.Sub(from)/4 }
+
 // MatchesCA says whether the authority can go on: it is one, the key is its
 // own, and it is valid now. Its age is not judged: replacing an authority is
 // decided by people.

@@ -68,7 +68,7 @@ func (c Certificate) Late(now time.Time) bool {
 	left, life := c.Until.Sub(now), c.Until.Sub(c.From)
 	switch c.Keeper {
 	case Muster:
-		return left < life/4
+		return pki.Overdue(c.From, c.Until, now)
 	case Kubelet:
 		return left < life/20
 	default:

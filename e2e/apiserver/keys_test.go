@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/pki"
@@ -32,8 +33,16 @@ func TestTLSSecret(t *testing.T) {
 	w := newWorld(t)
 	request := pki.PodServer("default", "webhook")
 	w.trust(request.CA)
-	w.converge(step.TLSSecret{As: server.As, Namespace: "default", Name: "webhook", Request: request})
+	secret := step.TLSSecret{As: server.As, Namespace: "default", Name: "webhook", Request: request}
+	w.converge(secret)
 	w.has("secret/webhook", "{.type}", "kubernetes.io/tls")
+	issued := w.Host.Now()
+	for days, want := range map[int]string{244: step.RenewalDue, 275: ""} { // due, and overdue
+		w.Host.Now = func() time.Time { return issued.AddDate(0, 0, days) }
+		if _, got := step.Inspect(t.Context(), w.Host, secret); got != want {
+			t.Errorf("after %d days the difference is %q, want %q", days, got, want)
+		}
+	}
 }
 
 func TestFingerprints(t *testing.T) {

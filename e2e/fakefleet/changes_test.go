@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
@@ -79,6 +80,22 @@ func (f changing) drifts(want string) {
 			f.t.Errorf("want %q, got %s: %v, %v", want, got, d.Drifted, d.Unknown)
 		}
 	})
+}
+
+// Hosts renew a certificate some hours after it is due. That wait is not drift, but an overdue certificate is.
+func TestDueCertificatesAreNoDrift(t *testing.T) {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 1})
+	f := changing{fleet, t}
+	f.must(err)
+	defer f.Close()
+	f.applySaved(fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	age := func(days time.Duration) {
+		f.must(errors.Join(f.Machine("cp-1").SetClock(days*24*time.Hour), f.Machine("w-1").SetClock(days*24*time.Hour)))
+	}
+	age(244)
+	f.drifts("none")
+	age(275)
+	f.drifts("drift on cp-1, w-1:")
 }
 
 func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {

@@ -78,6 +78,9 @@ func unblockRenewal(r *runbook) {
 		return err
 	})
 	r.shows("muster status", "7445")
+	if status := r.run(r.t, "muster", "", "status").stdout; strings.Contains(status, "differs from the inventory") {
+		r.t.Errorf("certificates that are due count as drift:\n%s", status)
+	}
 	r.on(r.t, "w-1", "nft delete table ip blocked && systemctl start muster-renew")
 	r.do("muster certs status", "status", "status w-1")
 }

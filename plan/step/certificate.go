@@ -272,6 +272,18 @@ func (c Certificate) Done(_ context.Context, h *host.Host) (bool, error) {
 	return c.fits(pem[0], pem[1], pem[2], h) == nil, nil
 }
 
+// RenewalDue is the Event.Difference of a certificate that is valid and right, and waits for its automatic renewal.
+const RenewalDue = "(due for renewal)\n"
+
+func (c Certificate) describe(_ context.Context, h *host.Host) string {
+	right, _ := c.pair().right(h) // Done reports the errors
+	pem, _ := readAll(h, c.CertPath, c.KeyPath, c.CAPath)
+	if right && pem != nil && pki.OnlyDue(pem[0], pem[1], pem[2], c.Request, h.Now()) && pki.SignedBy(pem[0], pem[2], c.Issuer) {
+		return RenewalDue
+	}
+	return ""
+}
+
 // fits returns why a certificate has to be replaced; nil if it is right.
 func (c Certificate) fits(cert, key, ca []byte, h *host.Host) error {
 	if err := pki.Matches(cert, key, ca, c.Request, h.Now()); err != nil {

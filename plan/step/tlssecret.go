@@ -49,20 +49,27 @@ const (
 // Done reports whether the Secret has a certificate of the CA with the wanted names that is not
 // about to expire, and its key.
 func (s TLSSecret) Done(ctx context.Context, h *host.Host) (bool, error) {
-	var secret struct{ Data map[string][]byte }
-	err := getObject(ctx, h, s.As, s.Collection()+"/"+s.Name, &secret)
+	cert, key, ca, err := s.read(ctx, h)
 	if host.IsNotFound(err) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
+	return err == nil && pki.Matches(cert, key, ca, s.Request, h.Now()) == nil && pki.SignedBy(cert, ca, s.Issuer), err
+}
+
+func (s TLSSecret) describe(ctx context.Context, h *host.Host) string {
+	if cert, key, ca, err := s.read(ctx, h); err == nil && pki.OnlyDue(cert, key, ca, s.Request, h.Now()) && pki.SignedBy(cert, ca, s.Issuer) {
+		return RenewalDue
 	}
-	ca, err := os.ReadFile(h.Path(inPKI(s.Request.CA.CertFile())))
-	if err != nil {
-		return false, err
+	return ""
+}
+
+func (s TLSSecret) read(ctx context.Context, h *host.Host) (cert, key, ca []byte, err error) {
+	var secret struct{ Data map[string][]byte }
+	if err := getObject(ctx, h, s.As, s.Collection()+"/"+s.Name, &secret); err != nil {
+		return nil, nil, nil, err
 	}
-	cert := secret.Data[tlsCert]
-	return pki.Matches(cert, secret.Data[tlsKey], ca, s.Request, h.Now()) == nil && pki.SignedBy(cert, ca, s.Issuer), nil
+	ca, err = os.ReadFile(h.Path(inPKI(s.Request.CA.CertFile())))
+	return secret.Data[tlsCert], secret.Data[tlsKey], ca, err
 }
 
 // Do replaces the key and the certificate at the same time.
