@@ -77,6 +77,13 @@ func unblockRenewal(r *runbook) {
 		_, err := r.hosts.Run(r.t.Context(), "w-1", "journalctl -q -u muster-renew | grep -q 7445")
 		return err
 	})
+	// While a host renews, the restarts that are still pending count as drift.
+	for _, host := range []string{"cp-1", "cp-2"} {
+		eventually(r.t, 2*time.Minute, host+" completes its renewal", func() error {
+			_, err := r.hosts.Run(r.t.Context(), host, "journalctl -q -u muster-renew | grep -q 'is renewed' && systemctl is-active muster-renew | grep -qx inactive")
+			return err
+		})
+	}
 	r.shows("muster status", "7445")
 	if status := r.run(r.t, "muster", "", "status").stdout; strings.Contains(status, "differs from the inventory") {
 		r.t.Errorf("certificates that are due count as drift:\n%s", status)
