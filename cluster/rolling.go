@@ -56,7 +56,7 @@ func (g Rolling) validate(inv inventory.Inventory) error {
 		errs = append(errs, errors.New("words before -- are hosts: write a command after it, as in `muster rolling --reboot -- apt-get -y upgrade`"))
 	}
 	if !slices.Contains([]Reboot{RebootNever, RebootAlways, RebootIfRequired}, g.Reboot) {
-		errs = append(errs, fmt.Errorf("--reboot=%s: there are --reboot and --reboot=%s", g.Reboot, RebootIfRequired))
+		errs = append(errs, fmt.Errorf("invalid value in --reboot=%s: want --reboot or --reboot=%s", g.Reboot, RebootIfRequired))
 	}
 	if len(g.Command) == 0 && g.Reboot == RebootNever {
 		errs = append(errs, errors.New("there is no command: write it after --, as in `muster rolling -- apt-get -y upgrade`, or reboot the hosts with --reboot"))

@@ -23,6 +23,8 @@ func TestVersionOfKubernetes(t *testing.T) {
 		{other, "/mnt/releases", ""},
 		{other, "", "the nearest that muster builds is " + newest.Version + "; others of " + newest.Minor() + " need official release files (--from"},
 		{"1.2.3", "/mnt/releases", "the nearest version is " + kubernetes.Releases()[2].Version},
+		{newest.Minor(), "", "want MAJOR.MINOR.PATCH, such as " + newest.Version},
+		{"v" + newest.Version, "", "want MAJOR.MINOR.PATCH, such as " + newest.Version},
 		{"latest", "", "this muster installs " + kubernetes.Minors()},
 	} {
 		o, err := Options{Kubernetes: c.version, From: c.from, Source: "."}.withDefaults()

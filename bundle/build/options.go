@@ -140,7 +140,7 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	for _, g := range o.Groups {
 		if !slices.Contains([]string{bundle.Core, bundle.Test, bundle.Client, bundle.Peer}, g) {
-			return o, fmt.Errorf("group %q: there are %s, %s, %s and %s", g, bundle.Core, bundle.Test, bundle.Client, bundle.Peer)
+			return o, fmt.Errorf("unknown group %q: want %s, %s, %s or %s", g, bundle.Core, bundle.Test, bundle.Client, bundle.Peer)
 		}
 	}
 	if len(o.Architectures) == 0 {
@@ -151,12 +151,12 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	for _, name := range o.Addons {
 		if _, ok := known.Find(name); !ok {
-			return o, fmt.Errorf("add-on %q: there are %s, and %s", name, strings.Join(known.Names(), ", "), allAddons)
+			return o, fmt.Errorf("unknown add-on %q: want %s, or %s", name, strings.Join(known.Names(), ", "), allAddons)
 		}
 	}
 	for _, arch := range o.Architectures {
 		if !slices.Contains(bundle.Architectures(), arch) {
-			return o, fmt.Errorf("architecture %q: there are %s", arch, strings.Join(bundle.Architectures(), " and "))
+			return o, fmt.Errorf("unsupported architecture %q: want %s", arch, strings.Join(bundle.Architectures(), " or "))
 		}
 	}
 	if o.Progress == nil {
@@ -171,8 +171,10 @@ func (o Options) checkVersion() error {
 	switch {
 	case sourceOf(o.Kubernetes).Version == o.Kubernetes:
 		return nil
+	case near.Minor() == strings.TrimPrefix(o.Kubernetes, "v"), strings.HasPrefix(o.Kubernetes, "v"+near.Minor()+"."):
+		return fmt.Errorf("invalid Kubernetes version %q: want MAJOR.MINOR.PATCH, such as %s", o.Kubernetes, near.Version)
 	case !kubernetes.Supported(o.Kubernetes):
-		return fmt.Errorf("version %q of Kubernetes: this muster installs %s; the nearest version is %s", o.Kubernetes, kubernetes.Minors(), near.Version)
+		return fmt.Errorf("unsupported Kubernetes version %q: this muster installs %s; the nearest version is %s", o.Kubernetes, kubernetes.Minors(), near.Version)
 	case o.From == "":
 		return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, or `muster bundle patch kubernetes=%[1]s`)",
 			o.Kubernetes, near.Version, near.Minor())

@@ -80,7 +80,7 @@ func dispatch(args []string, in io.Reader, out, errs io.Writer) error {
 	case i.Action == "delete":
 		return launch.Delete(i, out)
 	}
-	return fmt.Errorf("action %q: there are start and delete", i.Action)
+	return fmt.Errorf("unknown action %q: want start or delete", i.Action)
 }
 
 func flags(name string) *flag.FlagSet { return flag.NewFlagSet(name, flag.ContinueOnError) }

@@ -77,7 +77,7 @@ func (o *fleetExecOptions) check(s console.Streams, paths []string) ([]fleet.Clu
 	clusters, err := o.clusters(paths)
 	for _, role := range o.roles {
 		if !slices.Contains([]inventory.Role{inventory.ControlPlane, inventory.Etcd, inventory.Worker}, inventory.Role(role)) {
-			err = errors.Join(err, fmt.Errorf("--role: no role is called %q: there are control-plane, etcd and worker", role))
+			err = errors.Join(err, fmt.Errorf("--role: unknown role %q: want control-plane, etcd or worker", role))
 		}
 	}
 	if err != nil {
