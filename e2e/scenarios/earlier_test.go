@@ -65,6 +65,7 @@ func TestReleasedVersion(t *testing.T) {
 
 func continueRelease(t *testing.T, commit string) {
 	s := newServers(t, lab.Spec{Name: "e2e-released", Machines: lab.Standard(1, 1, 0, 1536)})
+	s.nameDemo(t)
 	old := s.earlier(t, commit)
 	old.muster(t, "init")
 	old.muster(t, "sample")
@@ -72,12 +73,17 @@ func continueRelease(t *testing.T, commit string) {
 	old.muster(t, "backup", "create", "--to", s.dir)
 	before := s.sampleContainers(t)
 	s.undoesChangeOf(t, old)
-	t.Log(s.muster(t, "apply"))
+	s.follow(t, "../install.md", "Updating muster", func(r *runbook) {
+		r.do("muster plan")
+		r.do("muster apply --yes")
+		contains(r.t, r.ends(0, "muster plan"), "nothing would change")
+		s.muster(r.t, "status")
+		r.healthy("")
+	})
 	if diff := difference(before, s.sampleContainers(t)); diff != "" {
 		t.Errorf("containers were restarted:\n%s", diff)
 	}
 	s.unchanged(t)
-	s.muster(t, "status")
 	s.undoesChangeOf(t, s.user)
 	s.answers(t)
 	s.kubectl(t, "delete", "secret", "password")
