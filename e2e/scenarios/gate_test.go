@@ -25,7 +25,9 @@ func (c *campaign) restricted(t *testing.T) {
 	defer c.kubectl(t, "uncordon", "w-1")
 	c.kubectl(t, "taint", "node", "w-2", "only=some:NoSchedule")
 	defer c.kubectl(t, "taint", "node", "w-2", "only-")
+	c.kubectl(t, "cordon", "cp-1") // the last worker that accepts pods
 	c.exits(t, 0, "new pods stay Pending", "status")
+	c.kubectl(t, "uncordon", "cp-1")
 	c.kubectl(t, "create", "-f", c.fileWith(t, denyAll))
 	defer c.kubectl(t, "-n", "kube-system", "delete", "networkpolicy", "deny")
 	c.exits(t, 0, "NetworkPolicy", "status")
