@@ -50,7 +50,7 @@ func controlPlanesWithPods() []lab.Machine {
 
 // adopted adopts the cluster, and continues with it until a reset.
 func (k kubeadmCluster) adopted(t *testing.T, u *user) {
-	eventually(t, 2*time.Minute, "the workloads of kubeadm's cluster", func() error { return k.answers(t, u) })
+	k.awaitAnswers(t, u)
 	token := u.kubectl(t, "create", "token", "default", "--duration=3h")
 	u.follow(t, "adopt.md", "Adopting a kubeadm cluster", func(r *runbook) {
 		k.findings(r)
@@ -108,6 +108,11 @@ func (k kubeadmCluster) findings(r *runbook) {
 	if got := u.on(t, "cp-1", "ls /etc/muster 2>/dev/null || true"); got != "" {
 		t.Errorf("it has written %s", got)
 	}
+	k.describe(t, u)
+}
+
+// describe adds the settings of the cluster to the inventory.
+func (kubeadmCluster) describe(t *testing.T, u *user) {
 	u.edit(t, "\napi:\n", "\nnetwork: {services: [10.96.0.0/12], encapsulation: always}\narguments: {kube-apiserver: {event-ttl: 3h}}\napi:\n  names: [api.example.test, 10.77.0.11]\n")
 }
 

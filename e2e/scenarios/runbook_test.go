@@ -85,9 +85,7 @@ func splitPage(t *testing.T, path, title string) (before, text, after string) {
 // The directory of the programs is the user's home, so that examples have ordinary paths.
 func (r *runbook) shell(command string, replace ...string) (typed, output string, code int) {
 	r.t.Helper()
-	if written := strings.TrimSuffix(command, " --yes"); !strings.Contains(r.text, written) {
-		r.t.Errorf("the runbook does not have the command %q", written)
-	}
+	r.mustHave(strings.TrimSuffix(command, " --yes"))
 	typed = strings.NewReplacer(replace...).Replace(command)
 	cache, err := os.UserCacheDir()
 	must(r.t, err)
@@ -105,14 +103,23 @@ func (r *runbook) shell(command string, replace ...string) (typed, output string
 	return typed, ordinary.Replace(string(out)), cmd.ProcessState.ExitCode()
 }
 
+func (r *runbook) mustHave(command string) {
+	r.t.Helper()
+	if !strings.Contains(r.text, command) {
+		r.t.Errorf("the runbook does not have the command %q", command)
+	}
+}
+
 // record adds a command to the example. It also leaves out the middle of a long output.
-func (r *runbook) record(command, output string) {
+func (r *runbook) record(command, output string) { r.recordAs("$", command, output) }
+
+func (r *runbook) recordAs(prompt, command, output string) {
 	const first, last = 12, 9
 	lines := slices.Compact(slices.Collect(strings.Lines(omitted.ReplaceAllString(output, "...\n"))))
 	if len(lines) > first+last+1 {
 		lines = slices.Concat(lines[:first], []string{"...\n"}, lines[len(lines)-last:])
 	}
-	fmt.Fprintf(&r.output, "$ %s\n%s", command, strings.Join(slices.Compact(lines), ""))
+	fmt.Fprintf(&r.output, "%s %s\n%s", prompt, command, strings.Join(slices.Compact(lines), ""))
 }
 
 // do runs a command that must succeed.
