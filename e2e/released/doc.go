@@ -5,7 +5,7 @@
 // shim is from its TestUpgrade. They are never changed.
 //
 // A new release is added to Commits, and gets such samples, a list of its commands in cmd/internal/cli/testdata/released,
-// and the baselines that `go test ./internal/rules -run Released -record TREE` writes.
+// and the baselines that `go test ./internal/rules -run Released -record TREE` writes. The next commit raises version.Version.
 package released
 
 // Commits returns those of the releases, the oldest first.

@@ -27,6 +27,7 @@ import (
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/shim/supervisor"
 	"github.com/muster-project/muster/templates"
+	"github.com/muster-project/muster/version"
 )
 
 // samples are the files of one release.
@@ -121,6 +122,9 @@ func (s samples) testBundle(t *testing.T) {
 	must(t, err)
 	if b.Version() != s.bundle || len(b.Artifacts()) != 15 {
 		t.Errorf("%s has %d artifacts", b.Version(), len(b.Artifacts()))
+	}
+	if release := b.Release(); release == "" || release == version.Version {
+		t.Errorf("the bundle is of release %q, so muster would install its programs as its own: raise version.Version", release)
 	}
 }
 
