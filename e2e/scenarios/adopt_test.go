@@ -50,6 +50,7 @@ func controlPlanesWithPods() []lab.Machine {
 
 // adopted adopts the cluster, and continues with it until a reset.
 func (k kubeadmCluster) adopted(t *testing.T, u *user) {
+	u.nameDemo(t)
 	k.awaitAnswers(t, u)
 	token := u.kubectl(t, "create", "token", "default", "--duration=3h")
 	u.follow(t, "adopt.md", "Adopting a kubeadm cluster", func(r *runbook) {

@@ -117,7 +117,11 @@ func (r *runbook) recordAs(prompt, command, output string) {
 	const first, last = 12, 9
 	lines := slices.Compact(slices.Collect(strings.Lines(omitted.ReplaceAllString(output, "...\n"))))
 	if len(lines) > first+last+1 {
-		lines = slices.Concat(lines[:first], []string{"...\n"}, lines[len(lines)-last:])
+		end := lines[len(lines)-last:]
+		for len(end) > 1 && strings.HasPrefix(end[0], "      ") { // the rest of a diff
+			end = end[1:]
+		}
+		lines = slices.Concat(lines[:first], []string{"...\n"}, end)
 	}
 	fmt.Fprintf(&r.output, "%s %s\n%s", prompt, command, strings.Join(slices.Compact(lines), ""))
 }
