@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/cluster/internal/query"
@@ -147,9 +148,12 @@ func (d *Drift) addReport(r plan.Report) {
 			d.Unknown[host] = cmp.Or(d.Unknown[host], t.Err.Error())
 		}
 		for _, e := range t.Pending {
-			if e.State == step.Unknown {
+			switch {
+			case e.State == step.Unknown:
 				d.Unknown[host] = cmp.Or(d.Unknown[host], fmt.Sprintf("%s: %s", e.Text, e.Cause))
-			} else {
+			case strings.HasPrefix(e.Text, "file "): // a control plane has files about other hosts
+				d.Drifted[t.Task.Host] = append(d.Drifted[t.Task.Host], e.Text)
+			default:
 				d.Drifted[host] = append(d.Drifted[host], e.Text)
 			}
 		}

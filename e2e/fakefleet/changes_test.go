@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/plan/saved"
+	"github.com/muster-project/muster/templates"
 )
 
 // changing is a fleet whose cluster is changed by one command after the other.
@@ -96,6 +97,16 @@ func TestDueCertificatesAreNoDrift(t *testing.T) {
 	f.drifts("none")
 	age(275)
 	f.drifts("drift on cp-1, w-1:")
+}
+
+func TestDriftOfAFileIsOnTheHostThatHasIt(t *testing.T) {
+	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 1})
+	f := changing{fleet, t}
+	f.must(err)
+	defer f.Close()
+	f.applySaved(fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	f.must(os.Remove(f.Machine("cp-1").Root + templates.SignerHostPath("w-1")))
+	f.drifts("drift on cp-1:")
 }
 
 func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {
