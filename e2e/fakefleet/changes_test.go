@@ -83,13 +83,19 @@ func (f changing) drifts(want string) {
 	})
 }
 
-// Hosts renew a certificate some hours after it is due. That wait is not drift, but an overdue certificate is.
-func TestDueCertificatesAreNoDrift(t *testing.T) {
+// installedPair returns a cluster of a control plane and a worker.
+func installedPair(t *testing.T) changing {
 	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 1})
 	f := changing{fleet, t}
 	f.must(err)
-	defer f.Close()
+	t.Cleanup(func() { f.Close() })
 	f.applySaved(fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	return f
+}
+
+// Hosts renew a certificate some hours after it is due. That wait is not drift, but an overdue certificate is.
+func TestDueCertificatesAreNoDrift(t *testing.T) {
+	f := installedPair(t)
 	age := func(days time.Duration) {
 		f.must(errors.Join(f.Machine("cp-1").SetClock(days*24*time.Hour), f.Machine("w-1").SetClock(days*24*time.Hour)))
 	}
@@ -100,11 +106,7 @@ func TestDueCertificatesAreNoDrift(t *testing.T) {
 }
 
 func TestDriftOfAFileIsOnTheHostThatHasIt(t *testing.T) {
-	fleet, err := fakefleet.Start(fakefleet.Options{Dir: fakefleet.TempDir(t), ControlPlanes: 1, Workers: 1})
-	f := changing{fleet, t}
-	f.must(err)
-	defer f.Close()
-	f.applySaved(fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	f := installedPair(t)
 	f.must(os.Remove(f.Machine("cp-1").Root + templates.SignerHostPath("w-1")))
 	f.drifts("drift on cp-1:")
 }
