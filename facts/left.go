@@ -252,12 +252,23 @@ func (g gatherer) dropIns() {
 					continue
 				}
 				seen[real] = true
-				if text := g.head(path); strings.TrimSpace(text) != "" {
+				if text := g.head(path); !onlyComments(text) {
 					g.facts.DropIns = append(g.facts.DropIns, DropIn{path, deciding(text)})
 				}
 			}
 		}
 	}
+}
+
+// onlyComments reports whether a unit file sets nothing, like the drop-ins that an adoption writes.
+func onlyComments(text string) bool {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' && line[0] != ';' {
+			return false
+		}
+	}
+	return true
 }
 
 // deciding lists the settings in a unit file that decide which program runs, and

@@ -61,6 +61,7 @@ func TestLeftovers(t *testing.T) {
 				"/etc/systemd/system/containerd.service.d/limits.conf":      "[Service]\nLimitMEMLOCK=infinity\n",
 				"/etc/systemd/system/ssh.service.d/x.conf":                  "[Service]\nExecStart=/x\n",
 				"/etc/systemd/system/etcd.service.d/x.conf.old":             "[Service]\nExecStart=/x\n",
+				"/etc/systemd/system/kubelet.service.d/20-masked.conf":      "# Hides the file of a package.\n\n  ; ExecStart=/x\n",
 			},
 			func(f facts.Facts) any { return f.DropIns },
 			"[{Path:/etc/systemd/system/containerd.service.d/limits.conf Keys:[]} {Path:/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf Keys:[ExecStart EnvironmentFile]}]",
