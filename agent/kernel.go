@@ -74,7 +74,7 @@ func ipText(ip net.IP) string {
 	return ip.String()
 }
 
-// DeleteLink deletes a network interface by name.
+// DeleteLink deletes a network interface by name. A bridge is deleted with the devices of its pods.
 func (Linux) DeleteLink(name string) error {
 	link, err := netlink.LinkByName(name)
 	var missing netlink.LinkNotFoundError
@@ -82,10 +82,32 @@ func (Linux) DeleteLink(name string) error {
 		return nil
 	}
 	if err == nil {
+		err = deletePodPorts(link)
+	}
+	if err == nil {
 		err = netlink.LinkDel(link)
 	}
 	if err != nil {
 		return fmt.Errorf("delete link %s: %w", name, err)
+	}
+	return nil
+}
+
+// deletePodPorts deletes the ports of a bridge that lead into other network namespaces. They would end with
+// these, but a TCP connection that is still closing keeps the namespace of a killed pod for over a minute.
+func deletePodPorts(bridge netlink.Link) error {
+	links, err := netlink.LinkList()
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // the kernel is deleting the devices of other pods
+		return fmt.Errorf("list its ports: %w", err)
+	}
+	for _, l := range links {
+		port := l.Attrs()
+		if l.Type() != "veth" || port.MasterIndex != bridge.Attrs().Index || port.NetNsID < 0 {
+			continue
+		}
+		if err := netlink.LinkDel(l); err != nil && !errors.Is(err, syscall.ENODEV) {
+			return fmt.Errorf("delete its port %s: %w", port.Name, err)
+		}
 	}
 	return nil
 }

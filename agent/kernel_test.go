@@ -103,6 +103,39 @@ func TestLinux(t *testing.T) {
 	})
 }
 
+// A TCP connection that is still closing keeps the namespace of a killed pod, and so its device, for over a minute.
+func TestLinuxDeletesThePodsOfABridge(t *testing.T) {
+	pods := netnstest.New(t)
+	netnstest.Run(t, func(t *testing.T) {
+		if !podNetwork(t) {
+			return
+		}
+		bridge, err := netlink.LinkByName("cni0")
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		port := bridge.Attrs().Index
+		for _, l := range []netlink.Link{
+			&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "pod", MasterIndex: port}, PeerName: "eth0", PeerNamespace: netlink.NsFd(pods)},
+			&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "other"}, PeerName: "eth1", PeerNamespace: netlink.NsFd(pods)},
+			&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "uplink", MasterIndex: port}, PeerName: "local"},
+		} {
+			if err := netlink.LinkAdd(l); err != nil {
+				t.Errorf("add %s: %v", l.Attrs().Name, err)
+			}
+		}
+		if err := (agent.Linux{}).DeleteLink("cni0"); err != nil {
+			t.Error(err)
+		}
+		for name, want := range map[string]bool{"cni0": false, "pod": false, "other": true, "uplink": true} {
+			if _, err := netlink.LinkByName(name); (err == nil) != want {
+				t.Errorf("%s exists: %t, want %t", name, err == nil, want)
+			}
+		}
+	})
+}
+
 // A path where nothing is mounted is as wanted already.
 func TestLinuxUnmountOfNothing(t *testing.T) {
 	needtest.Root(t)
