@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/muster-project/muster/internal/netdump"
 )
 
 // Kernel is the state of a host that is not in files below host.Host.Root.
@@ -96,7 +98,7 @@ func (Linux) DeleteLink(name string) error {
 // deletePodPorts deletes the ports of a bridge that lead into other network namespaces. They would end with
 // these, but a TCP connection that is still closing keeps the namespace of a killed pod for over a minute.
 func deletePodPorts(bridge netlink.Link) error {
-	links, err := netlink.LinkList()
+	links, err := netdump.Whole(netlink.LinkList)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // the kernel is deleting the devices of other pods
 		return fmt.Errorf("list its ports: %w", err)
 	}
