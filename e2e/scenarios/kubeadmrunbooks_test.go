@@ -128,16 +128,35 @@ func (k kubeadmCluster) backToKubeProxy(r *runbook, stopProxier func()) {
 // backToKubeadm restores the snapshot, because the adoption is complete.
 func (k kubeadmCluster) backToKubeadm(r *runbook) {
 	t := r.t
-	r.asRoot("cp-1", "systemctl disable --now kubelet kube-apiserver etcd")
-	r.blockAsRoot("cp-1", "etcdutl", "NAME", "cp-1", "ADDRESS", k.address("cp-1"), "MEMBERS", "cp-1=https://"+k.address("cp-1")+":2380")
+	const (
+		snapshot = "/var/lib/etcd/kubeadm-snapshot.db"
+		kept     = "/etc/kubernetes/kubeadm"
+	)
+	member := []string{"NAME", "cp-1", "ADDRESS", k.address("cp-1"), "MEMBERS", "cp-1=https://" + k.address("cp-1") + ":2380"}
+	r.muster(t, "backup", "create", "--to", t.TempDir())
+	r.on(t, "cp-1", "test -f "+kept+"/etc/kubernetes/manifests/etcd.yaml -a ! -e /etc/kubernetes/manifests/etcd.yaml -a ! -e /etc/muster/adopting")
+	r.without("cp-1", snapshot, func() {
+		r.blockFails("cp-1", "etcdutl", "test -d /var/lib/etcd/member && systemctl is-active etcd", member...)
+	})
+	r.blockAsRoot("cp-1", "etcdutl", member...)
+	r.blockFails("cp-1", "etcdutl", "cd /var/lib/etcd && test -d member && test ! -e member.muster/member", member...)
+	r.without("w-1", kept, func() {
+		r.blockFails("w-1", kept, "test -d /var/lib/muster && systemctl is-active kubelet")
+	})
+	r.on(t, "w-1", "touch /etc/systemd/system/kube-vip.service")
+	r.blockAsRoot("w-1", kept) // and again below, as after an interruption
+	r.on(t, "w-1", "rm /etc/systemd/system/kube-vip.service")
 	for _, m := range k.machines {
-		r.blockAsRoot(m, "/etc/kubernetes/kubeadm")
+		r.blockAsRoot(m, kept)
 		must(t, r.lab.Reboot(t.Context(), m))
 	}
 	// The snapshot says that all pods are ready, so only their answers show that the cluster works.
 	k.awaitAnswers(t, r.user)
 	r.awaitAsRoot("cp-1", "kubectl get nodes", " Ready ", len(k.machines))
 	r.awaitAsRoot("cp-1", "kubectl -n kube-system get pods", "-cp-1 ", 4)
+	r.kubectl(t, "-n", "kube-system", "delete", "daemonset", "kube-proxy")
+	r.blockAsRoot("cp-1", "cluster.yaml")
+	r.kubectl(t, "-n", "kube-system", "rollout", "status", "daemonset/kube-proxy", "--timeout=5m")
 	r.kubectl(t, "get", "secret", "before")
 	r.kubectl(t, "exec", "client", "--", "hostname")
 	r.kubectl(t, "scale", "deployment/hello", "--replicas=3")

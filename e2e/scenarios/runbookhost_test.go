@@ -27,17 +27,43 @@ func (r *runbook) asRoot(machine, command string, replace ...string) {
 // blockAsRoot is asRoot for the commands of the code block that contains a text. They share a shell.
 func (r *runbook) blockAsRoot(machine, text string, replace ...string) {
 	r.t.Helper()
+	r.script(machine, r.block(text, replace...)...)
+}
+
+// blockFails runs a code block as a user pastes it, in a shell that continues after errors.
+// The block must fail, and the command unharmed must succeed afterwards.
+func (r *runbook) blockFails(machine, text, unharmed string, replace ...string) {
+	r.t.Helper()
+	out, err := r.lab.Run(r.t.Context(), machine, "exec 2>&1\n"+strings.Join(r.block(text, replace...), "\n"))
+	if err == nil {
+		r.t.Fatalf("the code block with %q succeeded on %s:\n%s", text, machine, out)
+	}
+	r.t.Logf("%s: %v\n%s", machine, err, out)
+	r.on(r.t, machine, unharmed)
+}
+
+// without hides a file or a directory of a machine while steps run.
+func (r *runbook) without(machine, path string, steps func()) {
+	r.t.Helper()
+	r.on(r.t, machine, fmt.Sprintf("mv %[1]s %[1]s.hidden", path))
+	steps()
+	r.on(r.t, machine, fmt.Sprintf("mv %[1]s.hidden %[1]s", path))
+}
+
+// block returns the commands of the code block that contains a text.
+func (r *runbook) block(text string, replace ...string) []string {
+	r.t.Helper()
 	for _, block := range codeBlock.FindAllStringSubmatch(r.text, -1) {
 		if strings.Contains(block[1], text) {
 			commands := commandOfBlock.FindAllString(strings.NewReplacer(replace...).Replace(block[1]), -1)
 			for i, c := range commands {
 				commands[i] = strings.ReplaceAll(c[3:], "\n   ", "\n")
 			}
-			r.script(machine, commands...)
-			return
+			return commands
 		}
 	}
 	r.t.Fatalf("the runbook has no code block with %q", text)
+	return nil
 }
 
 // awaitAsRoot repeats a command until it succeeds and prints a text so many times.
