@@ -7,22 +7,14 @@ import "time"
 // Meta has the metadata by which objects are found. The types of k8s.io/api would make muster-node a third larger.
 type Meta struct {
 	Namespace, Name   string
+	Labels            map[string]string
 	Annotations       map[string]string
 	CreationTimestamp time.Time
+	DeletionTimestamp time.Time
 }
+
+// Deleting reports whether the object's deletion has been requested.
+func (m Meta) Deleting() bool { return !m.DeletionTimestamp.IsZero() }
 
 // Any is an object of any kind.
 type Any struct{ Metadata Meta }
-
-// Volume is a PersistentVolume.
-type Volume struct {
-	Metadata Meta
-	Spec     struct {
-		StorageClassName              string
-		PersistentVolumeReclaimPolicy string
-		Capacity                      struct{ Storage string }
-		ClaimRef                      struct{ Namespace, Name string }
-		Local                         struct{ Path string }
-	}
-	Status struct{ Phase string }
-}
