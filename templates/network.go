@@ -232,6 +232,15 @@ type Reconciler struct {
 	Headroom int `json:",omitempty"`
 	// OnlySettings is set if another program than flannel owns the pod network.
 	OnlySettings bool `json:",omitempty"`
+	// Volumes is set if the node can have local-path volumes.
+	Volumes *VolumeSpace `json:",omitempty"`
+}
+
+// VolumeSpace is where a node has local-path volumes, and at how little free space its kubelet evicts pods.
+type VolumeSpace struct {
+	Directories []string
+	// Bytes and Inodes are the kubelet's thresholds, such as 10% or 1Gi.
+	Bytes, Inodes []string
 }
 
 // Render returns the JSON document for ReconcilerConfigPath.

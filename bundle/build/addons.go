@@ -17,7 +17,7 @@ func addons() []recipe {
 		localPath(),
 		metalLB("controller"),
 		metalLB("speaker"),
-		ownProgram("kube-network-policies", networkPoliciesVersion, "sigs.k8s.io/kube-network-policies"),
+		networkPolicies(),
 		prometheus(),
 		alertmanager(),
 		addonImage("kube-state-metrics", kubeStateMetricsVersion, "k8s.io/kube-state-metrics/v2", "k8s.io/kube-state-metrics/v2", "github.com/prometheus/common/version.Version"),
@@ -71,13 +71,24 @@ func certManagerKinds() recipe {
 }
 
 // localPath has another program, which creates and deletes directories as root; the provisioner
-// gets another user from its manifest.
+// gets another user from its manifest. It runs with muster's package retention, which keeps deleted volumes.
 func localPath() recipe {
 	const module = "github.com/rancher/local-path-provisioner"
 	r := addonImage("local-path-provisioner", localPathVersion, module, module, "main.VERSION")
-	r.makers = append(r.makers, goBuild{dir: "bundle/modules/local-path-provisioner", programs: []program{{"volume", "./volume"}}})
+	build, _ := r.makers[0].(goBuild)
+	build.imports = otherImports{"main.go": {
+		`pvController "sigs.k8s.io/sig-storage-lib-external-provisioner/v11/controller"`: `pvController "github.com/muster-project/muster/` + build.dir + `/retention"`,
+	}}
+	r.makers = []maker{build, goBuild{dir: build.dir, programs: []program{{"volume", "./volume"}}}}
 	r.image.Layers = append(r.image.Layers, layer{{Path: "/volume", File: "volume"}})
 	r.image.Config.User = ""
+	return r
+}
+
+// networkPolicies is in every bundle, as clusters have that add-on by default.
+func networkPolicies() recipe {
+	r := ownProgram("kube-network-policies", networkPoliciesVersion, "sigs.k8s.io/kube-network-policies")
+	r.group = bundle.Core
 	return r
 }
 

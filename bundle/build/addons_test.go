@@ -54,7 +54,7 @@ func TestAddonsAreBuiltOnDemand(t *testing.T) {
 func TestAddonsHaveRecipes(t *testing.T) {
 	var built []string
 	for _, r := range catalogue(kubernetes.Newest().Version) {
-		if r.group == bundle.Addon {
+		if r.group == bundle.Addon || r.group == bundle.Core && r.name == "kube-network-policies" { // which clusters have by default
 			built = append(built, r.name)
 		}
 	}

@@ -47,7 +47,7 @@
 //     Its project tests it up to Kubernetes 1.36, and its chart has no upper limit.
 //   - distribution: the program beside it, which uses the module's handlers, storage and garbage collection.
 //   - local-path-provisioner: the arguments and files in addons/files/local-path.yaml, and those with which it starts
-//     volume.
+//     volume; the names that its main.go takes from package retention.
 //   - metallb: its kinds, rights and arguments in addons/files/metallb.yaml: compare with
 //     config/manifests/metallb-native.yaml in the module.
 //   - metrics-server: the flags in addons/files/metrics-server.yaml; the CA of kubelets is read again when it changes

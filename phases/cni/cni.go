@@ -182,7 +182,7 @@ func reconciler(c phases.Cluster, h inventory.Host) (step.List, error) {
 	config := templates.Reconciler{
 		Node: h.Name, Server: phases.AnyServer(), Networks: c.Network.Pods,
 		AlwaysEncapsulate: c.Network.Encapsulation == inventory.Always, Settings: sysctl.Settings(),
-		OnlySettings: c.Network.CNI == inventory.CustomCNI, Headroom: headroom(c.Network),
+		OnlySettings: c.Network.CNI == inventory.CustomCNI, Headroom: headroom(c.Network), Volumes: volumeSpace(c, h),
 	}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		config.Underlay = &templates.Underlay{Own: h.Address, Network: c.Network.Underlay}

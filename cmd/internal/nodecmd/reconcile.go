@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/agent/reconciler"
 	"github.com/muster-project/muster/agent/shutdown"
 	"github.com/muster-project/muster/cmd/internal/nodecmd/liveness"
+	"github.com/muster-project/muster/cmd/internal/nodecmd/lowdisk"
 	"github.com/muster-project/muster/templates"
 	"github.com/muster-project/muster/underlay"
 )
@@ -46,6 +47,9 @@ func reconcile(ctx context.Context, args []string, _ io.Reader, out io.Writer) e
 	}
 	guard := shutdown.Guard{Node: config.Node, API: r.API, As: r.As, Host: &shutdown.Systemd{}, Logf: logger.Printf}
 	go guard.Run(ctx)
+	if config.Volumes != nil {
+		go lowdisk.Reporter{Node: config.Node, Space: *config.Volumes, API: r.API, As: r.As, Logf: logger.Printf}.Run(ctx)
+	}
 	go liveness.Run(ctx, systemd.Kill, logger)
 	err = r.Run(ctx)
 	guard.LeaveLate(context.WithoutCancel(ctx))
