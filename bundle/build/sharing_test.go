@@ -18,7 +18,7 @@ import (
 // The highest version wins, so that no program loses a fix.
 func TestModulesShareTheirDependencies(t *testing.T) {
 	dirs := []string{".", "proxier/oracle", "templates/oracle", "e2e/conformance/suite"}
-	for _, name := range []string{"kubernetes-" + kubernetes.Newest().Minor(), "containerd", "coredns", "flannel", "cni-plugins", "helm", "crictl"} {
+	for _, name := range []string{"kubernetes-" + kubernetes.Newest().Minor(), "containerd", "coredns", "flannel", "cni-plugins", "helm", "crictl", "kube-network-policies"} {
 		dirs = append(dirs, "bundle/modules/"+name)
 	}
 	required, highest := map[string][]*modfile.Require{}, map[string]string{}

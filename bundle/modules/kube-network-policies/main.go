@@ -12,6 +12,7 @@
 //     which allows connections to the pods of CoreDNS allows no query (--netfilter-bug-1766-fix). The
 //     error of the kernel that it avoids in this way concerns NAT to one of several pods: IPVS sends
 //     both queries of a resolver to the same one.
+//   - It watches all pods of the cluster from each node, even if there is no policy.
 //   - It continues without its rules if another program deletes them, as a restart of nftables.service
 //     does, and when its controller has failed.
 package main
@@ -24,11 +25,13 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
@@ -67,16 +70,26 @@ func run(ctx context.Context, node, listen string, assigned results) error {
 		return err
 	}
 	all := newPods(node)
-	if err := follow(ctx, client, all); err != nil {
+	failed := make(chan error, 4)
+	followPods := sync.OnceValue(func() error { return follow(ctx, client, all) })
+	// Rules that were written without the pods would open them for a moment.
+	policies, err := client.NetworkingV1().NetworkPolicies("").List(ctx, metav1.ListOptions{Limit: 1})
+	if err == nil && len(policies.Items) > 0 {
+		err = followPods()
+	}
+	if err != nil {
 		return err
 	}
-	failed := make(chan error, 3)
 	if err := assigned.read(all); err != nil {
 		return err
 	}
 	go func() { failed <- assigned.follow(ctx, all) }()
 
-	controller, start, err := newController(client, all)
+	controller, start, err := newController(client, all, sync.OnceFunc(func() {
+		if err := followPods(); err != nil {
+			failed <- err
+		}
+	}))
 	if err != nil {
 		return err
 	}
@@ -119,12 +132,17 @@ func follow(ctx context.Context, client kubernetes.Interface, all *pods) error {
 	return nil
 }
 
-// newController returns the controller, and the function that starts what it reads from.
-func newController(client kubernetes.Interface, all *pods) (*networkpolicy.Controller, func(context.Context), error) {
+// newController returns the controller, and the function that starts what it reads from. onPolicy is called for
+// each new NetworkPolicy.
+func newController(client kubernetes.Interface, all *pods, onPolicy func()) (*networkpolicy.Controller, func(context.Context), error) {
 	factory := informers.NewSharedInformerFactory(client, 0)
 	factory.InformerFor(&v1.Pod{}, func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer {
 		return cache.NewSharedIndexInformer(all, &v1.Pod{}, 0, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 	})
+	added := cache.ResourceEventHandlerFuncs{AddFunc: func(any) { onPolicy() }}
+	if _, err := factory.Networking().V1().NetworkPolicies().Informer().AddEventHandler(added); err != nil {
+		return nil, nil, err
+	}
 	c, err := networkpolicy.NewController(
 		client, factory.Networking().V1().NetworkPolicies(), factory.Core().V1().Namespaces(), factory.Core().V1().Pods(),
 		nil, nil, nil, nil, // for AdminNetworkPolicies, which send every packet of the host to the controller

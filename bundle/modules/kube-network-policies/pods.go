@@ -126,6 +126,9 @@ func (p *pods) merged(pod *v1.Pod) *v1.Pod {
 	return &out
 }
 
+// IsWatchListSemanticsUnSupported has the informer call List, instead of expecting all pods from a watch.
+func (*pods) IsWatchListSemanticsUnSupported() bool { return true }
+
 // List returns all pods, and begins a watch.
 func (p *pods) List(metav1.ListOptions) (runtime.Object, error) {
 	p.mu.Lock()
