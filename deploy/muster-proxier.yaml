@@ -52,7 +52,7 @@ spec:
       terminationGracePeriodSeconds: 5
       containers:
       - name: proxier
-        image: muster.local/muster-proxier-image:0.1.0-dev.3
+        image: muster.local/muster-proxier-image:0.1.0-dev.4
         # There is no registry of that name: the image is imported on each node.
         imagePullPolicy: IfNotPresent
         args:
