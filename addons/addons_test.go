@@ -116,7 +116,8 @@ func TestAddonsAreConfined(t *testing.T) {
 				if want, ok := hosts[c.Image]; !ok || planes != (want == catalogue.ControlPlanes) {
 					t.Errorf("%s: the image %s is on %q, and the pods run on control planes only: %t", a.Name, c.Image, want, planes)
 				}
-				if c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || c.Resources.Limits.Memory().IsZero() {
+				known, _ := catalogue.Find(a.Name) // one that a cluster gets unasked must not preempt its pods
+				if r := c.Resources; r.Requests.Cpu().IsZero() != known.Default || r.Requests.Memory().IsZero() != known.Default || r.Limits.Memory().IsZero() {
 					t.Errorf("%s: %s: resources %v", a.Name, c.Name, c.Resources)
 				}
 				network := a.Name == "metallb" || a.Name == catalogue.NetworkPolicies

@@ -34,7 +34,8 @@ func LostAddons(former, present inventory.Inventory) []string {
 func (s State) requireAddonsCanStart(inv inventory.Inventory) error {
 	missing := ""
 	switch {
-	case len(inv.Addons) == 0, slices.ContainsFunc(slices.Collect(maps.Values(s.Facts)), func(f facts.Facts) bool { return f.Cluster != "" }):
+	case len(inv.WithoutAddon(catalogue.NetworkPolicies).Addons) == 0, // whose pods need neither
+		slices.ContainsFunc(slices.Collect(maps.Values(s.Facts)), func(f facts.Facts) bool { return f.Cluster != "" }):
 		return nil
 	case inv.Network.InstalledLater():
 		missing = "the pod network"

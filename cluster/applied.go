@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/templates"
 )
@@ -25,7 +27,8 @@ import (
 type Applied struct {
 	When     time.Time `json:"when"`
 	Operator string    `json:"operator,omitempty"` // user@computer; empty if the hosts have no record
-	// Outdated reports whether the inventory is, byte for byte, one that was applied before that one.
+	// Outdated reports whether the inventory and its files are, byte for byte, ones that were applied earlier, and
+	// whether other ones have been applied with success since.
 	Outdated bool `json:"outdated"`
 	// Removes is what the inventory takes away, and Deletes the backups that it keeps no longer.
 	Removes []string `json:"removes,omitempty"`
@@ -49,6 +52,34 @@ func (a *Applied) Origin() string {
 
 func (c *Cluster) sourceSum() string { return fmt.Sprintf("%x", sha256.Sum256(c.source())) }
 
+func (c *Cluster) filesSum() string {
+	return fmt.Sprintf("%x", sha256.Sum256(backup.EncodeFiles(c.Inventory)))
+}
+
+// revision identifies an inventory with its files.
+type revision struct{ inventory, files string }
+
+func (v revision) appliedBy(r history.Run) bool {
+	return r.Inventory == v.inventory && (r.Files == v.files || r.Files == "")
+}
+
+// outdated reports whether a run has applied the revision, and a later one has applied another one and was not undone.
+// runs has the newest one first.
+func (v revision) outdated(runs []history.Run) bool {
+	var undone []string
+	superseded := false
+	for _, r := range runs {
+		switch {
+		case v.appliedBy(r):
+			return superseded
+		case r.Outcome == history.Succeeded && !slices.Contains(undone, r.ID):
+			undone = append(undone, r.Undoes...)
+			superseded = superseded || r.Inventory != ""
+		}
+	}
+	return false
+}
+
 // applied returns nil if the newest copy on a control plane is this inventory, or if there is none.
 func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 	var newest facts.InventoryCopy
@@ -58,18 +89,17 @@ func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 			newest, on = f.Inventory, name
 		}
 	}
-	if on == "" || newest.SHA256 == c.sourceSum() {
+	own, stored := revision{c.sourceSum(), c.filesSum()}, revision{newest.SHA256, newest.Files}
+	if on == "" || stored == own {
 		return nil
 	}
 	a := &Applied{When: newest.Written}
 	records, unrecorded := c.Pool.History(ctx, []string{on}, "")
 	runs := history.Merge(records)
-	with := func(sum string) int {
-		return slices.IndexFunc(runs, func(r history.Run) bool { return r.Inventory == sum })
+	if last := slices.IndexFunc(runs, stored.appliedBy); last >= 0 {
+		a.When, a.Operator = runs[last].Begun, runs[last].Operator
 	}
-	if last := with(newest.SHA256); last >= 0 {
-		a.When, a.Operator, a.Outdated = runs[last].Begun, runs[last].Operator, with(c.sourceSum()) > last
-	}
+	a.Outdated = own.outdated(runs)
 	var former inventory.Inventory
 	text, err := c.Pool.Run(ctx, on, "cat", templates.InventoryPath)
 	if err == nil {
@@ -132,10 +162,35 @@ func provided(inv inventory.Inventory) []string {
 	add("the DNS zone", slices.Sorted(maps.Keys(inv.Settings.DNS.Zones))...)
 	add("the runtime", inv.Runtimes()...)
 	add("the", workloads(inv)...)
+	add("the", protections(inv)...)
 	add("logins by", inv.API.OIDC.Issuer)
 	add("mirrors of", slices.Sorted(maps.Keys(inv.Registries.Mirrors))...)
 	for _, server := range inv.Registries.Servers {
 		add("the settings for registry", server.Name)
+	}
+	return all
+}
+
+// protections names the settings that keep others out, or record what they do.
+func protections(inv inventory.Inventory) []string {
+	var all []string
+	registry, _ := inv.Addon(catalogue.Registry)
+	for _, p := range []struct {
+		on   bool
+		name string
+	}{
+		{inv.PodSecurity.Standard() != inventory.Privileged, "Pod Security Standard baseline"},
+		{inv.PodSecurity.Standard() == inventory.Restricted, "Pod Security Standard restricted"},
+		{inv.Registries.Only != nil, "limit of `registries.only`"},
+		{inv.API.Audit.Path != inventory.AuditNone, "audit log"},
+		{inv.API.Audit.Path != inventory.AuditNone && inv.API.Audit.Path != inventory.AuditMetadata, "own audit policy"},
+		{inv.Network.Backend == inventory.WireGuard, "encryption of the pod network"},
+		{slices.Contains(registry.Options["mirror"], "true"), "use of pushed images under their own names"},
+		{len(inv.BundleKeys) > 0, "check of the bundle's signature"},
+	} {
+		if p.on {
+			all = append(all, p.name)
+		}
 	}
 	return all
 }

@@ -77,12 +77,13 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	indexed := *c
-	indexed.Inventory = s.encapsulated(c.Inventory).Indexed()
+	s, inv := s.postponePolicies(s.encapsulated(c.Inventory))
+	indexed.Inventory = inv.Indexed()
 	p, err := g.plan(&indexed, s)
 	if len(p.Tasks) > 0 {
 		p.Goal = goalName(c.Inventory, s, g, p)
 		if d, destroys := g.(destructive); destroys {
-			p.Losses, err = d.losses(s, p), cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)))
+			p.Losses, err = d.losses(s, p), cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)), s.keepsVolumes(p))
 		}
 	}
 	return p, err
@@ -100,7 +101,8 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
-		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes, ImageSteps: s.images,
+		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes, ImageSteps: s.images, DependentClaims: s.dependentClaims,
+		PoliciesPostponed: s.policies.postponed,
 	}, joining)
 }
 

@@ -43,7 +43,7 @@ func (c *Cluster) newRecord(p plan.Plan, next func(plan.Event)) *record {
 		Outcome: history.Unfinished, Goal: p.Goal, Undoes: p.Undoes,
 	}}
 	if slices.ContainsFunc(p.Tasks, backup.CopiesInventory) {
-		r.run.Inventory = c.sourceSum()
+		r.run.Inventory, r.run.Files = c.sourceSum(), c.filesSum()
 	}
 	return r
 }

@@ -154,7 +154,7 @@ func (s State) known(inv inventory.Inventory, hosts []string) error {
 type Replace struct {
 	Host   string
 	Ignore []string // as of Converge
-	// DeleteLocalData allows it although the old machine had volumes of local-path.
+	// DeleteLocalData allows it although the old machine had local volumes.
 	DeleteLocalData bool
 }
 

@@ -4,15 +4,14 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/plan/step"
 )
 
 // destructive is a goal that may destroy what cannot be created again. The goal and its fields are the caller's
@@ -58,6 +57,7 @@ func (g Converge) losses(s State, p plan.Plan) []plan.Loss {
 	for _, name := range g.DeleteData {
 		all = append(all, loss(plan.LossVolume, "the data of add-on "+name)...)
 	}
+	all = append(all, claimLosses(p)...)
 	if s.Applied != nil {
 		for _, backups := range s.Applied.Deletes {
 			all = append(all, loss(plan.LossBackups, backups)...)
@@ -69,13 +69,40 @@ func (g Converge) losses(s State, p plan.Plan) []plan.Loss {
 	return all
 }
 
-// lostWith returns the losses of hosts that leave the cluster.
-func (s State) lostWith(hosts []string, volumes bool) []plan.Loss {
+// claimLosses returns the claims that are deleted with objects which the inventory no longer has.
+func claimLosses(p plan.Plan) []plan.Loss {
+	var all []plan.Loss
+	for _, pruned := range stepsOf[step.ManifestsPruned](p) {
+		for _, claim := range pruned.Claims {
+			all = append(all, loss(plan.LossVolume, claim.String())...)
+		}
+	}
+	return all
+}
+
+// withDependentClaims adds the claims that depend on manifests and charts. An error is a warning: the run deletes
+// no claim that its plan does not name.
+func (c *Cluster) withDependentClaims(ctx context.Context, s State) State {
+	if s.Nodes == nil {
+		return s
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	var err error
+	if s.dependentClaims, err = step.DependentClaims(c.reader(ctx, s)); err != nil {
+		c.warn("list the claims that belong to manifests and charts: " + err.Error())
+	}
+	return s
+}
+
+// lostWith returns the losses of hosts that leave the cluster. Volumes that could not be listed count only with
+// deleteVolumes: otherwise the run stops if it finds one.
+func (s State) lostWith(hosts []string, deleteVolumes bool) []plan.Loss {
 	if len(hosts) == 0 {
 		return nil
 	}
 	all := append(loss(plan.LossNodes, "the Node objects of "+prose.ShortList(hosts)+", including labels that were set by hand", hosts...), s.backupsOn(hosts)...)
-	if volumes {
+	if deleteVolumes || s.volumes != nil {
 		all = append(all, s.VolumesOn(hosts)...)
 	}
 	return all
@@ -89,15 +116,36 @@ func (s State) backupsOn(hosts []string) []plan.Loss {
 	return loss(plan.LossBackups, "the backups on "+prose.ShortList(hosts), hosts...)
 }
 
-// VolumesOn returns the volumes of local-path on some hosts. Unless Assess has listed them, one loss stands for all.
+// VolumesOn returns the local volumes of some hosts. Unless Assess has listed them, one loss stands for all.
 func (s State) VolumesOn(hosts []string) []plan.Loss {
 	if s.volumes == nil {
-		return loss(plan.LossVolume, "any volumes of local-path on "+prose.ShortList(hosts), hosts...)
+		return loss(plan.LossVolume, "any local volumes on "+prose.ShortList(hosts), hosts...)
 	}
 	var all []plan.Loss
-	for _, name := range hosts {
-		for _, volume := range s.volumes[name] {
-			all = append(all, loss(plan.LossVolume, "the volume "+volume+" on "+name, name)...)
+	for _, v := range kube.LocalVolumes(s.volumes, hosts) {
+		all = append(all, loss(plan.LossVolume, v.String(), v.Nodes...)...)
+	}
+	return all
+}
+
+// keepsVolumes returns the error with which a plan would stop, because hosts that leave have local volumes.
+func (s State) keepsVolumes(p plan.Plan) error {
+	for _, check := range stepsOf[step.NoLocalVolumes](p) {
+		if err := check.Refusal(s.volumes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stepsOf returns the steps of one kind in a plan.
+func stepsOf[S step.Step](p plan.Plan) []S {
+	var all []S
+	for _, t := range p.Tasks {
+		for _, s := range t.Steps {
+			if one, is := s.(S); is {
+				all = append(all, one)
+			}
 		}
 	}
 	return all
@@ -107,8 +155,8 @@ func (Reset) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	return c.withVolumes(ctx, s), nil
 }
 
-func (Remove) assess(ctx context.Context, c *Cluster, s State) (State, error) {
-	return c.withVolumes(ctx, s), nil
+func (g Remove) assess(ctx context.Context, c *Cluster, s State) (State, error) {
+	return c.withVolumes(ctx, s, g.Hosts...), nil
 }
 
 func (g Replace) assess(ctx context.Context, c *Cluster, s State) (State, error) {
@@ -119,22 +167,24 @@ func (g Replace) assess(ctx context.Context, c *Cluster, s State) (State, error)
 	return c.withImages(ctx, c.withVolumes(ctx, s))
 }
 
-// withVolumes adds the volumes of local-path. An error is a warning, as a broken cluster can be reset.
-func (c *Cluster) withVolumes(ctx context.Context, s State) State {
+// withVolumes adds the volumes that are pinned to nodes. An error is a warning, as a broken cluster can be reset,
+// and a removal checks the volumes again when it runs.
+func (c *Cluster) withVolumes(ctx context.Context, s State, leaving ...string) State {
 	if s.Nodes == nil {
 		return s
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	s.volumes = map[string][]string{}
-	err := kube.Each(query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool), kube.Volumes, func(v kube.Volume) {
-		if node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef; node != "" {
-			s.volumes[node] = append(s.volumes[node], fmt.Sprintf("%s/%s (%s)", claim.Namespace, claim.Name, v.Spec.Capacity.Storage))
-		}
-	})
+	all, err := kube.PinnedVolumes(c.reader(ctx, s), union(c.Names(), leaving)...)
 	if err != nil {
 		c.warn("list the volumes: " + err.Error())
-		s.volumes = nil
+		return s
 	}
+	s.volumes = append([]kube.PinnedVolume{}, all...)
 	return s
+}
+
+// reader reads from the API servers of the control planes that have answered.
+func (c *Cluster) reader(ctx context.Context, s State) kube.Get {
+	return query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool)
 }

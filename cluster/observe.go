@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
@@ -66,8 +67,12 @@ type State struct {
 	rotation *phases.Rotation
 	// addonVolumes are those of phases.Cluster; see Assess.
 	addonVolumes map[string][]string
-	// volumes describes those of local-path, by node; nil if they are not known. See Assess.
-	volumes map[string][]string
+	// volumes is nil if they are not known; see Assess.
+	volumes []kube.PinnedVolume
+	// dependentClaims are those of phases.Cluster; see Assess.
+	dependentClaims []step.DependentClaim
+	// policies is what Assess has found out about a cluster that does not enforce NetworkPolicies yet.
+	policies policyStart
 	// images are phases.Cluster.ImageSteps; see Assess.
 	images map[string]step.List
 	// poolInputs is nil unless the plan stores a revision for the pools; see Assess.

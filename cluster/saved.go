@@ -22,6 +22,8 @@ type Forecast struct {
 	Report plan.Report // of Preview
 	// Obstacle would keep the plan from being run; nil if there is none.
 	Obstacle error
+	// Question is what Apply would ask first, or nil.
+	Question *Question
 }
 
 // Forecast returns which steps for a goal would change something. It changes nothing.
@@ -38,6 +40,7 @@ func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, 
 		}
 		f.Plan = f.Plan.Following(first.Tasks)
 	}
+	f.Question = c.changeQuestion(Result{Before: s, Plan: f.Plan}, change{Converge: g})
 	var err error
 	f.Report, err = c.Preview(ctx, f.Plan)
 	f.Obstacle = cmp.Or(f.Obstacle, firstRefusal(f.Report))

@@ -23,6 +23,8 @@ type Summary struct {
 	// Applied is set if another inventory was applied last.
 	Applied *Applied    `json:"applied,omitempty"`
 	Losses  []plan.Loss `json:"losses,omitempty"`
+	// Question is what `muster apply` has to be confirmed for; empty if it needs no confirmation.
+	Question string `json:"question,omitempty"`
 }
 
 // Summarize returns the summary of a report of Preview.
@@ -46,6 +48,9 @@ func Summarize(r plan.Report) Summary {
 func (f Forecast) Summary() Summary {
 	p := Summarize(f.Report)
 	p.Applied, p.Losses = f.State.Applied, f.Plan.Losses
+	if q := f.Question; q != nil && !q.Optional {
+		p.Question = q.Text
+	}
 	return p
 }
 

@@ -92,9 +92,10 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 	if s, err = g.assessPools(c, s); err != nil {
 		return s, err
 	}
-	if g.Drain.DeleteLocalData {
+	if slices.ContainsFunc(c.Inventory.Hosts, func(h inventory.Host) bool { return len(s.lostRoles(c.Inventory, h)) > 0 }) {
 		s = c.withVolumes(ctx, s)
 	}
+	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, s))
 	if g.Restored {
 		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool); err != nil {
 			return s, err

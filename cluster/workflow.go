@@ -123,6 +123,9 @@ func (c *Cluster) planned(ctx context.Context, s State, g Goal) (r Result, err e
 	if r.Before, err = c.Assess(ctx, s, g); err == nil {
 		r.Plan, err = c.Plan(r.Before, g)
 	}
+	if err != nil && c.Options.DryRun && len(r.Plan.Losses) > 0 {
+		r.Question = &Question{Text: "The run would be refused.", Losses: r.Plan.Losses}
+	}
 	return r, s.withLostQuorum(err)
 }
 

@@ -10,7 +10,9 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
@@ -132,7 +134,7 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 		return r, err
 	}
 	if c.Options.DryRun {
-		r.Question = &Question{Text: "All checks have passed.", Losses: r.Plan.Losses}
+		r.Question = cmp.Or(c.changeQuestion(r, g), &Question{Text: "All checks have passed.", Losses: r.Plan.Losses})
 		return r, nil
 	}
 
@@ -144,7 +146,7 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 	c.warnUnlisted(r.Before)
 
 	// Verify.
-	return r, errors.Join(c.verifyInstall(ctx, r.Before, g), LeftOut(r.Plan))
+	return r, errors.Join(c.verifyInstall(ctx, r.Before, g), LeftOut(r.Plan), c.abandoned(r.Before, g.Converge))
 }
 
 // runChange runs the plan of a change. An upgrade of etcd is a run of its own, after which the change is planned again.
@@ -178,6 +180,11 @@ func (c *Cluster) planAgain(ctx context.Context, confirmed plan.Plan, g change) 
 	if err == nil && Reinstalls(r.Plan) != Reinstalls(confirmed) {
 		err = errors.New("other hosts would lose a role now: run the same command again")
 	}
+	for _, l := range r.Plan.Losses {
+		if err == nil && !slices.ContainsFunc(confirmed.Losses, func(known plan.Loss) bool { return known.What == l.What }) {
+			err = fmt.Errorf("the cluster would also lose %s now: run the same command again", l.What)
+		}
+	}
 	return r, err
 }
 
@@ -205,22 +212,30 @@ func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
 	}
 	c.NoteLosses(s, r.Plan)
 	c.warn(Disruption(s, r.Plan))
-	var err error
-	switch loses := Reinstalls(r.Plan); {
-	case c.Options.DryRun:
+	if c.Options.DryRun {
 		return nil
-	case loses != "":
-		err = c.ask(ctx, Question{Text: loses + ".", Losses: r.Plan.Losses})
-	case len(s.Applied.TakesAway()) > 0 && !g.Restored && g.saved == nil: // which were reviewed
-		err = c.ask(ctx, Question{Text: "This applies " + c.File + ".", Losses: r.Plan.Losses, Optional: true})
 	}
-	if err != nil || g.begin == nil {
-		return err
+	if q := c.changeQuestion(r, g); q != nil {
+		if err := c.ask(ctx, *q); err != nil {
+			return err
+		}
+	}
+	if g.begin == nil {
+		return nil
 	}
 	return g.begin(r.Plan)
 }
 
-// applyGoal is apply for other goals that converge hosts, without a question.
+// abandoned returns an error if a run for the whole cluster has left out hosts because the inventory lacks them.
+func (c *Cluster) abandoned(s State, g Converge) error {
+	hosts := query.Abandoned(c.Inventory, s.Nodes, s.Members)
+	if len(hosts) == 0 || len(g.Hosts) > 0 || g.Phase != "" || g.Restored || g.Adopted || g.Older {
+		return nil
+	}
+	return fmt.Errorf("all hosts of %s are up to date, but the cluster also has %s, which no command updates: add or remove each as the warning above says", c.File, prose.ShortList(hosts))
+}
+
+// applyGoal is apply for other goals that converge hosts.
 func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Result, error) {
 	if err := c.Validate(g); err != nil {
 		return Result{}, err
@@ -237,6 +252,11 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 	c.warn(Disruption(r.Before, r.Plan))
 	if loses := Reinstalls(r.Plan); loses != "" {
 		return r, unchanged(errors.New(loses + ": run `muster apply` first"))
+	}
+	if q := c.changeQuestion(r, change{}); q != nil && !q.Optional && slices.ContainsFunc(r.Plan.Tasks, backup.CopiesInventory) {
+		if err := c.ask(ctx, *q); err != nil {
+			return r, err
+		}
 	}
 	r, err = c.execute(ctx, r)
 	c.warnUnlisted(r.Before)

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -27,7 +26,8 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 	if err != nil {
 		return r, unchanged(err)
 	}
-	if ok, err := c.consent(ctx, &r, c.removalQuestion(r.Before, g)); !ok {
+	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
+	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, err
 	}
 	return c.runRemoval(ctx, r)
@@ -60,17 +60,6 @@ func (c *Cluster) runRemoval(ctx context.Context, r Result) (Result, error) {
 		err = &LeftOutError{r.Plan.LeftOut, "the certificates of the removed hosts are still accepted there: run `muster apply`"}
 	}
 	return r, err
-}
-
-func (c *Cluster) removalQuestion(s State, g Remove) string {
-	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
-	if g.Drain.DeleteLocalData && !g.Dead {
-		question += " It deletes the local-path volumes there, with their data."
-	}
-	if !g.Drain.DeleteLocalData {
-		question += "\n" + wording.ListLosses("These volumes block the removal unless you delete their claims or pass --delete-local-data:", s.VolumesOn(g.Hosts))
-	}
-	return strings.TrimSpace(question)
 }
 
 func (c *Cluster) observeLeaving(ctx context.Context, g Remove) (State, error) {

@@ -87,7 +87,9 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 	if !errtree.Has[*UnfitError](f.Obstacle) { // which has the findings
 		c.announce(s, g)
 	}
-	c.warn(Reinstalls(f.Plan))
+	if question := f.Summary().Question; question != "" {
+		c.warn("`muster apply` needs a confirmation. " + question)
+	}
 	c.warnUnlisted(s)
 	return f, nil
 }

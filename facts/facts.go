@@ -100,6 +100,7 @@ type Facts struct {
 	// Kubernetes are the versions whose programs are installed, such as 1.36.3: the one that is
 	// used and the one before.
 	Kubernetes  []string  `json:",omitempty"`
+	Runtime     Runtime   `json:",omitzero"`
 	Kubelet     string    `json:",omitempty"` // version of the kubelet that is installed
 	KubeletRuns bool      `json:",omitempty"`
 	APIServer   APIServer `json:",omitzero"`
@@ -152,6 +153,7 @@ type Facts struct {
 type InventoryCopy struct {
 	SHA256  string
 	Written time.Time
+	Files   string // the SHA-256 checksum of templates.InventoryFilesPath
 }
 
 // Delays are what a heartbeat between members of etcd has to allow for. 0 is not known.

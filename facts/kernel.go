@@ -11,6 +11,7 @@ import (
 func Modules() []string {
 	return []string{
 		"overlay", "bridge", "br_netfilter", "veth", "vxlan", "nf_conntrack", "nf_nat", "nf_tables", "nft_ct", "nft_masq", "nft_nat",
+		"nft_queue", "nfnetlink_queue",
 		"ip_vs", "ip_vs_rr", "dummy",
 	}
 }

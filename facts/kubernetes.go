@@ -21,7 +21,12 @@ type APIServer struct {
 	Emulated string `json:",omitempty"`
 	// Enabled reports whether it starts at boot. A restore and a switchover disable it.
 	Enabled bool `json:",omitempty"`
+	// AdmitsAllPods reports whether it is configured to enforce no Pod Security Standard by default.
+	AdmitsAllPods bool `json:",omitempty"`
 }
+
+// Runtime has the versions of the container runtime's programs that muster has installed, such as 1.6.1.
+type Runtime struct{ Containerd, Runc string }
 
 // kubernetes finds the installed versions, and those that are used. The directories of
 // Kubernetes' programs are named by their version and the beginning of their checksum, in one
@@ -44,6 +49,8 @@ func (g gatherer) kubernetes(ctx context.Context) {
 	slices.Sort(g.facts.Kubernetes)
 	g.facts.Kubernetes = slices.Compact(g.facts.Kubernetes)
 	g.facts.Kubelet, g.facts.APIServer.Version = g.used("kubelet"), g.used("kube-apiserver")
+	g.facts.Runtime = Runtime{Containerd: g.used("containerd"), Runc: g.used("runc")}
+	g.facts.APIServer.AdmitsAllPods = strings.Contains(g.read(templates.AdmissionPath), templates.AdmitsAllPods)
 	for _, arg := range strings.Fields(g.read(templates.UnitDir + "/" + templates.APIServerService)) {
 		if v, is := strings.CutPrefix(arg, "--emulated-version="); is {
 			g.facts.APIServer.Emulated = v

@@ -71,10 +71,18 @@ func (g gatherer) controlPlane(ctx context.Context) {
 	}
 	g.facts.BackupRecipients = backup.Recipients
 	if info, err := os.Stat(g.host.Path(templates.InventoryPath)); err == nil && info.Size() > 0 {
-		g.facts.Inventory = InventoryCopy{fmt.Sprintf("%x", sha256.Sum256([]byte(g.read(templates.InventoryPath)))), info.ModTime()}
+		g.facts.Inventory = g.inventoryCopy(info.ModTime())
 	}
 	g.rotation()
 	g.sharedKeys(controllers)
+}
+
+func (g gatherer) inventoryCopy(written time.Time) InventoryCopy {
+	sum := func(path string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(g.read(path)))) }
+	if info, err := os.Stat(g.host.Path(templates.InventoryFilesPath)); err == nil && info.ModTime().After(written) {
+		written = info.ModTime()
+	}
+	return InventoryCopy{sum(templates.InventoryPath), written, sum(templates.InventoryFilesPath)}
 }
 
 // sharedKeys finds the keys that control planes share. controllers is the unit of the controller manager.

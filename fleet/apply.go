@@ -61,8 +61,8 @@ func (p Proposal) Pending(c Cluster) bool {
 	return a.Err != nil || a.Value == nil || a.Value.Changes() > 0
 }
 
-// Apply changes the clusters of a proposal in its waves; see Rollout. events may be nil. Options.Confirm is asked only
-// for clusters in which the proposal shows no host that loses a role.
+// Apply changes the clusters of a proposal in its waves; see Rollout. events may be nil. Options.Confirm is not asked
+// about hosts that lose a role, if the proposal shows these.
 func (f Fleet) Apply(ctx context.Context, p Proposal, settle time.Duration, events Events) Outcome {
 	if events == nil {
 		events = noEvents{}
@@ -84,7 +84,7 @@ type applying struct {
 }
 
 func (a applying) Change(ctx context.Context, c Cluster) (changed int, err error) {
-	if shown := a.preview(c).Value; shown != nil && shown.Reinstalls != "" {
+	if shown := a.preview(c).Value; shown != nil && shown.Question == shown.Reinstalls+"." {
 		a.Options.Confirm = cluster.Yes
 	}
 	err = a.with(c, Changing, func(one *cluster.Cluster) error {

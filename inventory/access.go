@@ -214,11 +214,7 @@ func (r auditRule) check() (problem, hint string) {
 func (r *reader) podSecurity(v value) PodSecurity {
 	var p PodSecurity
 	r.mapping(v, map[string]func(value){
-		"enforce": func(v value) {
-			if p.Enforce = r.text(v); p.Enforce != "" && p.Enforce != Baseline && p.Enforce != Restricted {
-				r.fault(v.path, "write baseline or restricted; without this key, violations only cause warnings", "%q is not a Pod Security Standard that can be enforced", p.Enforce)
-			}
-		},
+		"enforce": r.choice(&p.Enforce, "a Pod Security Standard", Baseline, Restricted, Privileged),
 	})
 	return p
 }

@@ -33,6 +33,45 @@ func (i Inventory) Addon(name string) (Addon, bool) {
 	return Addon{}, false
 }
 
+// WithoutAddon returns the inventory with an add-on switched off.
+func (i Inventory) WithoutAddon(name string) Inventory {
+	i.Addons = slices.DeleteFunc(slices.Clone(i.Addons), func(a Addon) bool { return a.Name == name })
+	if len(i.Addons) == 0 {
+		i.Addons = nil
+	}
+	return i
+}
+
+// hasByDefault reports whether the cluster has an add-on that its file does not name. Other pod networks enforce
+// NetworkPolicies themselves.
+func (i Inventory) hasByDefault(a catalogue.Addon) bool {
+	return a.Default && i.Network.CNI != CustomCNI
+}
+
+// needsLocalPath reports whether the add-on logs would lose its data with each pod, unless local-path provides a volume.
+func (i Inventory) needsLocalPath() bool {
+	logs, on := i.Addon(catalogue.Logs)
+	return on && len(logs.Options["storageClass"]) == 0
+}
+
+// addDefaultAddons switches on the add-ons that the file does not name, and that the cluster has by default or needs.
+func (f *file) addDefaultAddons(disabled []Addon) {
+	for _, known := range catalogue.All() {
+		a := defaults(known)
+		switch {
+		case slices.ContainsFunc(slices.Concat(f.inv.Addons, disabled), func(named Addon) bool { return named.Name == a.Name }):
+			continue
+		case a.Name == catalogue.LocalPath && f.inv.needsLocalPath():
+			a.Options["default"] = []string{"false"} // the cluster may have another default StorageClass
+			f.impliesLocalPath = true
+		case !f.inv.hasByDefault(known):
+			continue
+		}
+		f.inv.Addons = append(f.inv.Addons, a)
+	}
+	slices.SortFunc(f.inv.Addons, func(a, b Addon) int { return cmp.Compare(a.Name, b.Name) })
+}
+
 // addons reads a list of names, or a mapping of names to options.
 func (r *reader) addons(v value) []Addon {
 	var all []Addon
@@ -113,11 +152,11 @@ func (r *reader) addon(v value, known catalogue.Addon) (Addon, bool) {
 	case isNull(n):
 	case n.Kind != yaml.MappingNode:
 		r.fault(v.path, fmt.Sprintf("write it as addons: [%s], or %s: {} beside add-ons with options", known.Name, known.Name), "expected options, found %s", describe(n))
-	case len(known.Options) == 0 && len(n.Content) > 0:
+	case !known.HasKeys() && len(n.Content) > 0:
 		r.fault(v.path, fmt.Sprintf("write %s: {}", known.Name), "the add-on has no options")
 	default:
 		read := make(map[string]func(value))
-		if len(known.Options) > 0 {
+		if known.HasKeys() {
 			read[EnabledKey] = func(v value) {
 				if b, ok := r.boolean(v); ok {
 					on = b
@@ -182,11 +221,14 @@ func (r *reader) option(v value, o catalogue.Option) []string {
 }
 
 // normalAddons has the options of each add-on in the normal form.
-func normalAddons(all []Addon) map[string]map[string]any {
+func (i Inventory) normalAddons() map[string]map[string]any {
 	normal := make(map[string]map[string]any)
-	for _, a := range all {
-		known, _ := catalogue.Find(a.Name)
-		if known.Entry != "" {
+	for _, known := range catalogue.All() {
+		a, on := i.Addon(known.Name)
+		if !on && (i.hasByDefault(known) || known.Name == catalogue.LocalPath && i.needsLocalPath()) {
+			normal[known.Name] = map[string]any{EnabledKey: false}
+		}
+		if !on || i.hasByDefault(known) || known.Entry != "" {
 			continue
 		}
 		normal[a.Name] = make(map[string]any)

@@ -14,7 +14,7 @@ import (
 
 // fillDefaults sets what the file leaves out. What ~/.ssh/config may set stays
 // empty: see SSH.
-func fillDefaults(f *file) {
+func fillDefaults(f *file, disabled []Addon) {
 	n := &f.inv.Network
 	if n.Pods == nil {
 		n.choosePods(f.planned())
@@ -54,6 +54,7 @@ func fillDefaults(f *file) {
 	f.inv.PodEvictionTimeout = cmp.Or(f.inv.PodEvictionTimeout, 5*time.Minute)
 
 	withMetalLB(f)
+	f.addDefaultAddons(disabled)
 
 	f.inv.Certificates.Validity = cmp.Or(f.inv.Certificates.Validity, maxValidity)
 

@@ -33,13 +33,13 @@ func SetAddon(text []byte, dir, name string, on bool) ([]byte, error) {
 	if known, _ := catalogue.Find(name); known.Entry != "" {
 		return nil, fmt.Errorf("%s is switched on and off by an entry of its own: write `%s`, or remove it", name, known.Entry)
 	}
-	before = before.without(name)
+	before = before.WithoutAddon(name)
 	for _, changed := range addonEdits(text, name, on, before.Addons) {
 		after, kept, err := parseWithOptions(changed, dir)
 		lost := slices.ContainsFunc(options, func(a Addon) bool {
 			return !slices.ContainsFunc(kept, func(b Addon) bool { return reflect.DeepEqual(a, b) })
 		})
-		if _, is := after.Addon(name); err == nil && is == on && !lost && reflect.DeepEqual(after.without(name), before) {
+		if _, is := after.Addon(name); err == nil && is == on && !lost && reflect.DeepEqual(after.WithoutAddon(name), before) {
 			return changed, nil
 		}
 	}
@@ -54,19 +54,13 @@ func parseWithOptions(text []byte, dir string) (Inventory, []Addon, error) {
 		return Inventory{}, nil, err
 	}
 	inv := f.inventory().in(dir)
+	if f.impliesLocalPath { // no entry of the file switches it on
+		inv = inv.WithoutAddon(catalogue.LocalPath)
+	}
 	return inv, slices.DeleteFunc(slices.Concat(inv.Addons, r.disabled), func(a Addon) bool {
 		known, _ := catalogue.Find(a.Name)
 		return reflect.DeepEqual(a, defaults(known))
 	}), nil
-}
-
-// without returns the inventory without an add-on.
-func (i Inventory) without(addon string) Inventory {
-	i.Addons = slices.DeleteFunc(slices.Clone(i.Addons), func(a Addon) bool { return a.Name == addon })
-	if len(i.Addons) == 0 {
-		i.Addons = nil
-	}
-	return i
 }
 
 // addonEdits returns texts with an add-on switched on or off, that which changes least first. Which of them are right
@@ -104,7 +98,7 @@ func addonEdits(text []byte, name string, on bool, others []Addon) [][]byte {
 	}
 	var names []string
 	for _, a := range others {
-		if known, _ := catalogue.Find(a.Name); known.Entry == "" {
+		if known, _ := catalogue.Find(a.Name); known.Entry == "" && !known.Default {
 			names = append(names, a.Name)
 		}
 	}
@@ -194,13 +188,16 @@ func editEntry(text []byte, name string, on bool) ([]byte, error) {
 	return encodeEntry(&doc)
 }
 
-// markEntry writes EnabledKey for an add-on into the text of the entry addons, if that is a mapping.
+// markEntry writes EnabledKey for an add-on into the text of the entry addons. A list becomes a mapping.
 func markEntry(text []byte, name string, on bool) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return nil, err
 	}
 	at := doc.Content[0].Content[1]
+	if known, _ := catalogue.Find(name); known.Default {
+		asMapping(at)
+	}
 	for _, key := range []string{name, EnabledKey} {
 		if at.Kind != yaml.MappingNode {
 			return nil, fmt.Errorf("expected the key %s, found %s", key, describe(at))
@@ -212,6 +209,20 @@ func markEntry(text []byte, name string, on bool) ([]byte, error) {
 	}
 	*at = yaml.Node{Kind: yaml.ScalarNode, Value: strconv.FormatBool(on), LineComment: at.LineComment}
 	return encodeEntry(&doc)
+}
+
+// asMapping turns a list of add-ons, or an empty value, into a mapping of these add-ons without options.
+func asMapping(addons *yaml.Node) {
+	if addons.Kind != yaml.SequenceNode && !isNull(addons) {
+		return
+	}
+	names := addons.Content
+	addons.Kind, addons.Tag, addons.Value, addons.Content = yaml.MappingNode, "", "", nil
+	for _, name := range names {
+		options := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle, LineComment: name.LineComment}
+		name.LineComment = ""
+		addons.Content = append(addons.Content, name, options)
+	}
 }
 
 func encodeEntry(doc *yaml.Node) ([]byte, error) {

@@ -73,7 +73,7 @@ func readIgnoring(text []byte, dir string, ignore func(key string) bool) (r *rea
 		return r, f, nil, err
 	}
 	r, f, err = joined(text, dir)
-	fillDefaults(&f)
+	fillDefaults(&f, r.disabled)
 	return r, f, ignored, err
 }
 
@@ -101,7 +101,7 @@ func read(in io.Reader, dir string) (*reader, file, error) {
 	if err != nil {
 		return nil, file{}, err
 	}
-	fillDefaults(&f)
+	fillDefaults(&f, r.disabled)
 	check(r, f)
 	if faults := r.result(); len(faults) > 0 {
 		return nil, file{}, faults
@@ -202,6 +202,8 @@ type file struct {
 	underlay []rangeText
 	hosts    []hostText
 	pools    []poolText
+	// impliesLocalPath reports whether inv has that add-on only because another one needs a volume.
+	impliesLocalPath bool
 }
 
 // hostText is a host as written, with its path in the file.

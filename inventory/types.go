@@ -164,12 +164,20 @@ const (
 
 // PodSecurity has the Pod Security Standards for namespaces without labels of their own.
 type PodSecurity struct {
-	// Enforce is the standard that pods must meet: Baseline, Restricted, or empty for none.
+	// Enforce is the standard that pods must meet. Empty is Baseline, with labels for the namespaces that need more.
 	Enforce string
 }
 
+// Standard returns the standard that the API servers enforce.
+func (p PodSecurity) Standard() string { return cmp.Or(p.Enforce, Baseline) }
+
+// LabelsNamespaces reports whether muster labels the namespaces as privileged whose workloads need that: those of the
+// inventory, and those that a cluster has when the enforcement begins.
+func (p PodSecurity) LabelsNamespaces() bool { return p.Enforce == "" }
+
 // Values of PodSecurity.Enforce.
 const (
+	Privileged = "privileged"
 	Baseline   = "baseline"
 	Restricted = "restricted"
 )

@@ -192,7 +192,7 @@ func (i Inventory) normal() normalFile {
 		Backup: normalBackup{Every: i.Backup.Every.String(), Keep: i.Backup.Keep, Recipients: i.Backup.Recipients},
 
 		PodEvictionTimeout: i.PodEvictionTimeout.String(), PodSecurity: normalPodSecurity(i.PodSecurity),
-		Certificates: normalCertificates{i.Certificates.Validity.String(), i.Certificates.CA}, LoadBalancer: i.LoadBalancer.normal(), Addons: normalAddons(i.Addons),
+		Certificates: normalCertificates{i.Certificates.Validity.String(), i.Certificates.CA}, LoadBalancer: i.LoadBalancer.normal(), Addons: i.normalAddons(),
 		Settings: normalSettings(i.Settings),
 	}
 	if i.Standby.Primary != "" {

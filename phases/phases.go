@@ -91,6 +91,10 @@ type Cluster struct {
 	// Unlisted are hosts of the running cluster that the inventory does not have, some of
 	// which may be control planes, and control planes that it has as something else.
 	Unlisted []string
+	// PoliciesPostponed leaves the add-on network-policies as it is, although Inventory lacks it.
+	PoliciesPostponed bool
+	// DependentClaims are those that Kubernetes deletes with objects of the manifests and charts.
+	DependentClaims []step.DependentClaim
 	// Former are control planes that run and that the inventory does not have as such.
 	Former []string
 	// Unregistered are hosts of the cluster without a node, which was deleted, or is missing

@@ -201,15 +201,22 @@ func (u APIServerUnit) admission() []string {
 
 // Admission is the API server's AdmissionConfiguration.
 type Admission struct {
-	// Enforce is the Pod Security Standard that pods must meet: baseline, restricted, or
-	// empty for none. Pods that do not meet baseline always cause a warning.
+	// Enforce is the Pod Security Standard that pods must meet: baseline, restricted or
+	// privileged. Pods that do not meet baseline always cause a warning.
 	Enforce string
 }
 
 // Render returns the YAML document for AdmissionPath.
 func (a Admission) Render() ([]byte, error) {
-	return render("admission.yaml.tmpl", struct{ Enforce, Warn string }{cmp.Or(a.Enforce, "privileged"), cmp.Or(a.Enforce, "baseline")})
+	warn := a.Enforce
+	if a.Enforce == inventory.Privileged {
+		warn = inventory.Baseline
+	}
+	return render("admission.yaml.tmpl", struct{ Enforce, Warn string }{a.Enforce, warn})
 }
+
+// AdmitsAllPods is a line of the file at AdmissionPath if no Pod Security Standard is enforced.
+const AdmitsAllPods = `enforce: "privileged"`
 
 // SizeComment begins the line of kube-controller-manager.service that has inventory.Size.Hosts, unless the size is the smallest.
 const SizeComment = "# Largest number of hosts with these settings: "

@@ -105,7 +105,7 @@ func outputs() map[string]renderer {
 			Taints:     []templates.Taint{templates.ControlPlaneTaint(), {Key: "gpu", Value: `"a: b"`, Effect: "NoExecute"}},
 			ResolvConf: "/run/systemd/resolve/resolv.conf", Reserved: templates.ReservedOf(16, 64_000), Nodes: 1000,
 		},
-		"admission.yaml":            templates.Admission{},
+		"admission.yaml":            templates.Admission{Enforce: "privileged"},
 		"admission-restricted.yaml": templates.Admission{Enforce: "restricted"},
 		"audit.yaml":                templates.AuditPolicy{},
 		"audit-none.yaml":           templates.AuditPolicy{Off: true},

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Add-ons that also configure the nodes: one has a unit there, and containerd pulls images from the other.
@@ -29,12 +30,17 @@ const (
 // (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
 const VolumeNode = "local.path.provisioner/selected-node"
 
+// KeepDeletedVolumes is how long the data of a local-path volume stays after its claim was deleted.
+const KeepDeletedVolumes = 7 * 24 * time.Hour
+
 // Addon is an add-on.
 type Addon struct {
 	Name  string // in the inventory
 	About string // one line, for `muster addons list`
 	// Entry is an example of the entry of the inventory that switches the add-on on; empty: addons.
 	Entry string
+	// Default reports whether clusters with one of muster's pod networks have it unless their inventory switches it off.
+	Default bool
 	// Images are those that its pods use.
 	Images  []Image
 	Options []Option
@@ -59,6 +65,9 @@ type Addon struct {
 	// is in the Secret CLIENT-client-tls.
 	Clients []string
 }
+
+// HasKeys reports whether the add-on's entry in the inventory can have keys: its options, or the one that switches it off.
+func (a Addon) HasKeys() bool { return len(a.Options) > 0 || a.Default }
 
 // Probe is an object that is only created in a dry run.
 type Probe struct {
@@ -135,7 +144,7 @@ func All() []Addon {
 		monitoring(),
 		{
 			Name: NetworkPolicies, About: "NetworkPolicies are enforced: which pods may connect to each other, and to what else",
-			Images: []Image{{"kube-network-policies", Nodes}},
+			Images: []Image{{"kube-network-policies", Nodes}}, Default: true,
 		},
 		{
 			Name: Registry, About: "a registry in the cluster, for `muster images push`",

@@ -50,8 +50,6 @@ spec:
     metadata:
       annotations:
         muster/images: {{quote .Checksum}}
-        # Its client-go, before 0.36, reads the CA only when it starts.
-        muster/ca: {{ca "kubernetes"}}
       labels:
         k8s-app: kube-network-policies
     spec:
@@ -82,11 +80,12 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        # It has the labels and addresses of all pods twice, 2 KiB each, of at most 110 for each host.
+        # It requests nothing, as it would otherwise preempt pods on a full node. Once there is a policy,
+        # it has the labels and addresses of all pods twice, 2 KiB each, of at most 110 for each host.
         resources:
           requests:
-            cpu: 20m
-            memory: {{.PerHundred 50}}Mi
+            cpu: "0"
+            memory: "0"
           limits:
             memory: {{.PerHundred 200}}Mi
         startupProbe:
@@ -94,8 +93,8 @@ spec:
             host: 127.0.0.1
             path: /healthz
             port: 10261
-          periodSeconds: 2
-          failureThreshold: 150
+          periodSeconds: 1
+          failureThreshold: 300
         readinessProbe:
           httpGet:
             host: 127.0.0.1

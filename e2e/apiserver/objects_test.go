@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/plan/step"
 )
@@ -91,8 +90,9 @@ func TestAddonIsSwitchedOff(t *testing.T) {
 func TestAddonClaim(t *testing.T) {
 	w := newWorld(t)
 	w.create("{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.org/disks, allowVolumeExpansion: true}",
-		`{apiVersion: v1, kind: PersistentVolume, metadata: {name: disk, annotations: {`+catalogue.VolumeNode+`: left}},
-  spec: {storageClassName: disks, capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /data}}}`)
+		`{apiVersion: v1, kind: PersistentVolume, metadata: {name: disk},
+  spec: {storageClassName: disks, capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], local: {path: /data},
+    nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [left]}]}]}}}}`)
 	claim := step.AddonClaim{As: server.As, Addon: "logs", Class: "disks", Size: "1Gi",
 		YAML: "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: logs}, spec: {storageClassName: disks, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}"}
 	const object = "-n kube-system pvc/logs"

@@ -80,7 +80,7 @@ func (m team) steps(keys string) (all step.List) {
 			case step.ManifestsReady:
 				s.Timeout = 5 * time.Second
 				all = append(all, s)
-			case step.Manifest, step.Chart, step.ManifestsAccepted:
+			case step.Manifest, step.Chart, step.ManifestsAccepted, step.PrivilegedNamespace:
 				all = append(all, s)
 			}
 		}

@@ -30,8 +30,6 @@ type cluster struct {
 const (
 	controlPlane = "cp-1"
 	memoryMiB    = 2048
-	// addon enforces NetworkPolicies.
-	addon = "network-policies"
 	// apiServer is cp-1's own address: the tests run inside of the lab's network.
 	apiServer       = "https://10.77.0.11:6443"
 	installAttempts = 2
@@ -113,7 +111,7 @@ func (w *work) install(ctx context.Context, c *cluster) error {
 func adapt(inventory string) (string, error) {
 	// One spec is about external IPs, which clusters refuse by default.
 	inventory = strings.Replace(inventory, "\napi:\n", "\napi:\n  externalIPs: true\n", 1)
-	inventory += fmt.Sprintf("addons: [%s]\nregistries: {mirrors: {%s: ['http://%s']}}\n", addon, upstreamRegistry, mirrorAddress)
+	inventory += fmt.Sprintf("registries: {mirrors: {%s: ['http://%s']}}\n", upstreamRegistry, mirrorAddress)
 	return withZones(inventory, zones())
 }
 

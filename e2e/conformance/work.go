@@ -75,7 +75,7 @@ func (w *work) buildMuster(ctx context.Context, root string) error {
 	if _, err := program.Output(build); err != nil {
 		return err
 	}
-	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "build", "--addons", addon)); err != nil {
+	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "build")); err != nil {
 		return err
 	}
 	if _, err := program.Output(exec.CommandContext(ctx, w.muster, "bundle", "extract", "kubectl", "--to", w.dir)); err != nil {

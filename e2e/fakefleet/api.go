@@ -132,7 +132,10 @@ func available(workload []byte) ([]byte, error) {
 	if err := json.Unmarshal(workload, &fields); err != nil {
 		return nil, err
 	}
-	fields["status"] = map[string]any{"availableReplicas": 2, "conditions": []any{map[string]any{"type": "Available", "status": "True"}}}
+	fields["status"] = map[string]any{
+		"availableReplicas": 2, "conditions": []any{map[string]any{"type": "Available", "status": "True"}},
+		"desiredNumberScheduled": 2, "updatedNumberScheduled": 2, "numberAvailable": 2,
+	}
 	return json.Marshal(fields)
 }
 

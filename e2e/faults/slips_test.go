@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/internal/kube"
@@ -69,7 +68,8 @@ func (d badDay) store() {
 	defer c.Pool.Close()
 	_, err = c.CreateBackup(d.t.Context())
 	d.must(errors.Join(err, os.WriteFile(d.fleet.Machine("w-2").Root+volumeFile, nil, 0o600)))
-	d.fleet.AddObject(kube.Volumes+"/data", "{apiVersion: v1, kind: PersistentVolume, metadata: {annotations: {"+catalogue.VolumeNode+": w-2}}}")
+	d.fleet.AddObject(kube.Volumes+"/data", "{apiVersion: v1, kind: PersistentVolume, metadata: {name: data}, spec: {nodeAffinity: {required: {nodeSelectorTerms: "+
+		"[{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [w-2]}]}]}}}}")
 }
 
 // read returns the contents of the files that match patterns on any machine.

@@ -109,6 +109,14 @@ func (p *provider) login(book *runbook) {
 	}
 }
 
+// allowPrivileged lets the namespace default have pods that violate the baseline standard, until the returned function is called.
+func (u *user) allowPrivileged(t *testing.T) (end func()) {
+	t.Helper()
+	const label = "pod-security.kubernetes.io/enforce"
+	u.kubectl(t, "label", "namespace", "default", "--overwrite", label+"=privileged")
+	return func() { u.kubectl(t, "label", "namespace", "default", label+"-") }
+}
+
 func (u *user) podSecurity(t *testing.T) {
 	if r := u.run(t, "kubectl", "", "run", "privileged", "--image=none", "--privileged"); r.code == 0 || !strings.Contains(r.stderr, "violates PodSecurity") {
 		t.Error(r)

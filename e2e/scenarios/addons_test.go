@@ -95,11 +95,12 @@ func (u *user) volumeStays(t *testing.T) {
 	starts(1)
 	u.kubectl(t, "delete", "pod", "-l", "app=keeper")
 	starts(2)
-	u.refused(t, "claim default/keeper", "remove", "w-1", "--yes")
+	u.refused(t, "the volume default/keeper", "remove", "w-1", "--yes")
 	if cordoned := u.kubectl(t, "get", "node", "w-1", "-o", "jsonpath={.spec.unschedulable}"); cordoned != "" {
 		t.Fatal("w-1 is cordoned after the refusal")
 	}
-	u.kubectl(t, "delete", "deployment/keeper", "pvc/keeper")
+	volume := u.kubectl(t, "get", "pvc/keeper", "-o", "jsonpath={.spec.volumeName}")
+	u.kubectl(t, "delete", "deployment/keeper", "pvc/keeper", "pv/"+volume)
 	eventually(t, 2*time.Minute, "the volume is deleted", func() error {
 		if left := u.on(t, "w-1", "ls /var/lib/muster-volumes"); strings.Contains(left, "keeper") {
 			return errors.New(left)
@@ -189,7 +190,7 @@ func TestAddonLosesItsVolume(t *testing.T) {
 	if err := errors.Join(u.lab.Erase(t.Context(), "w-1"), u.lab.Start(t.Context(), "w-1")); err != nil {
 		t.Fatal(err)
 	}
-	u.refused(t, "claim kube-system/registry on w-1", "replace", "w-1")
+	u.refused(t, "the volume kube-system/registry (20Gi) on w-1", "replace", "w-1")
 	t.Log(u.muster(t, "replace", "w-1", "--delete-local-data"))
 	t.Log(u.muster(t, "apply"))
 	u.muster(t, "images", "list")

@@ -116,6 +116,7 @@ func (u *user) captured(t *testing.T) {
 		}
 		return nil
 	})
+	defer u.allowPrivileged(t)()
 	u.kubectl(t, "run", "on-host", "--image=muster.local/agnhost:2.66.1", `--overrides={"spec": {"hostNetwork": true, "nodeName": "`+p.node+`"}}`, "--", "pause")
 	if r := u.run(t, "muster", "", "capture", "on-host"); r.code == 0 || !strings.Contains(r.stderr, "tcpdump") {
 		t.Errorf("a pod in the network of its host: %s", r)

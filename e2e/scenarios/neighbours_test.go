@@ -29,6 +29,7 @@ func TestNeighbours(t *testing.T) {
 	u.muster(t, "sample")
 	to := u.hello(t)[0].ip + ":8080"
 	image := u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+	u.allowPrivileged(t)
 	manifest := u.fileWith(t, fmt.Sprintf(ingress, image))
 	u.kubectl(t, "apply", "-f", manifest)
 	u.kubectl(t, "wait", "--for=condition=Ready", "pod/ingress", "--timeout=8m")
@@ -167,6 +168,7 @@ func (u *user) request(t *testing.T, from pod, target, request, want string) err
 // loopbackIsClosed has a pod with a host port, which the host reaches at 127.0.0.1. That pod then routes the loopback address to its host.
 func (u *user) loopbackIsClosed(t *testing.T) {
 	image := u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+	defer u.allowPrivileged(t)()
 	u.kubectl(t, "apply", "-f", u.fileWith(t, fmt.Sprintf(ingress, image)))
 	defer u.kubectl(t, "delete", "pod/ingress")
 	u.kubectl(t, "wait", "--for=condition=Ready", "pod/ingress", "--timeout=3m")

@@ -28,9 +28,6 @@ func TestNetworkPolicies(t *testing.T) {
 	bare := u.states(t, machines...)
 	u.muster(t, "init")
 	u.muster(t, "sample") // which has the image of the test
-	u.muster(t, "addons", "enable", "network-policies")
-	u.muster(t, "bundle", "build")
-	t.Log(u.muster(t, "apply"))
 	u.applyNothing(t, machines...)
 	u.kubectl(t, "apply", "-f", "testdata/policies.yaml")
 	u.kubectl(t, "wait", "--for=condition=Ready", "pods", "--all", "-n", "guarded", "--timeout=5m")

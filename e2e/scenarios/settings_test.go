@@ -127,6 +127,7 @@ func (u *user) refusedSettings(t *testing.T) {
 // tunedPod runs a pod with a kernel parameter that kubelets refuse by default, placed by the second scheduler profile.
 func (u *user) tunedPod(t *testing.T) {
 	image := u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+	defer u.allowPrivileged(t)()
 	u.kubectl(t, "apply", "-f", u.fileWith(t, strings.Replace(tuned, "IMAGE", image, 1)))
 	u.kubectl(t, "wait", "--for=condition=Ready", "pod/tuned", "--timeout=5m")
 	if got := u.kubectl(t, "exec", "tuned", "--", "cat", "/proc/sys/net/core/somaxconn"); got != "1234" {

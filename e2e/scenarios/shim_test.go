@@ -92,6 +92,7 @@ func (u *user) shimStatus(t *testing.T) []hostShim {
 
 // kinds runs containers of every kind that Kubernetes knows, with both modes.
 func (u *user) kinds(t *testing.T) {
+	defer u.allowPrivileged(t)()
 	text, err := os.ReadFile("testdata/kinds.yaml")
 	if err != nil {
 		t.Fatal(err)

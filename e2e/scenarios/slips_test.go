@@ -77,14 +77,14 @@ func (u *user) renamedHost(t *testing.T) {
 	for _, args := range [][]string{{"remove", "w-9"}, {"reset", "w-9"}, {"reset"}, {"apply"}} {
 		u.refused(t, "the machine at this address is w-1", append(args, "-f", renamed, "--yes")...)
 	}
-	if r := u.muster(t, "reset", "w-1", "--dry-run"); !strings.Contains(r.stdout, "the volume default/data (10Mi) on w-1") {
+	if r := u.muster(t, "reset", "w-1", "--delete-local-data", "--dry-run"); !strings.Contains(r.stdout, "the volume default/data (10Mi) on w-1") {
 		t.Error(r)
 	}
 	u.on(t, "w-1", "systemctl is-active kubelet && test -e /srv/share/volumes/*/file")
 }
 
 func (u *user) sparesShare(t *testing.T, share string) {
-	r := u.muster(t, "reset", "w-1", "--yes")
+	r := u.muster(t, "reset", "w-1", "--delete-local-data", "--yes")
 	if files, _ := filepath.Glob(share + "/volumes/*/file"); len(files) != 1 || !strings.Contains(r.stdout, "other machines may share") {
 		t.Errorf("files: %q: %s", files, r)
 	}

@@ -69,7 +69,7 @@ func Keys() map[string][]Key {
 	}
 	all["hosts"] = append(all["hosts"], setupKeys("this host")...)
 	for _, a := range listed() {
-		if len(a.Options) == 0 {
+		if !a.HasKeys() {
 			continue
 		}
 		keys := []Key{{inventory.EnabledKey, one(Boolean), "true", "false switches the add-on off, and keeps its options"}}
@@ -210,7 +210,7 @@ func accessSections() map[string][]Key {
 			{"ca", one(Text), "", "file with the CA of the issuer's certificate; default: the system CAs of the control planes"},
 		},
 		"podSecurity": {
-			{"enforce", word(inventory.Baseline, inventory.Restricted), "", "standard that pods must meet; default: none is enforced, and pods that violate baseline cause a warning"},
+			{"enforce", word(inventory.Baseline, inventory.Restricted, inventory.Privileged), "", "standard that pods must meet; default: baseline, and muster labels the namespaces of manifests and charts that need more"},
 		},
 		"certificates": {
 			{"validity", one(Duration), "8760h", "lifetime of certificates, 10m to 8760h"},
@@ -228,7 +228,7 @@ func dataSections() map[string][]Key {
 	addons := make([]Key, 0, len(listed()))
 	for _, a := range listed() {
 		options := "addons." + a.Name
-		if len(a.Options) == 0 {
+		if !a.HasKeys() {
 			options = "none"
 		}
 		addons = append(addons, Key{a.Name, either(section(options), one(Nothing)), "", a.About})

@@ -4,7 +4,7 @@ kubernetes: 1.36.3
 api:
   audit: [metadata]
 podSecurity:
-  enforce: privileged
+  enforce: strict
   warn: baseline
 hosts:
 - {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}

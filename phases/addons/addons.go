@@ -26,6 +26,7 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/controlplane"
+	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
@@ -51,7 +52,7 @@ func Missing(inv inventory.Inventory, b phases.Artifacts) error {
 				return err == nil
 			})
 		})
-		if lacking {
+		if known, _ := catalogue.Find(a.Name); lacking && !known.Default { // which is in every bundle
 			names = append(names, a.Name)
 		}
 	}
@@ -64,7 +65,17 @@ func Missing(inv inventory.Inventory, b phases.Artifacts) error {
 // ForJoin updates the add-ons that have a pod on two control planes, and creates the RuntimeClasses of new hosts.
 func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 	if t.Part == derivedPart {
-		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Pruned); return is })
+		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool {
+			switch s := s.(type) {
+			case step.Pruned:
+				return true
+			case step.WorkloadsAdmitted:
+				return !j.NewControlPlane
+			case step.Object:
+				return s == step.PodSecurityRecord(s.As)
+			}
+			return false
+		})
 		return t, len(t.Steps) > 0
 	}
 	return t, j.NewControlPlane && j.Serves(t.Host) && !ForManifests(t)
@@ -76,6 +87,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	off := step.AddonsOff{As: c.AsAdmin(), On: []string{}, DeleteData: c.DeleteData}
 	for _, a := range c.Addons {
 		off.On = append(off.On, a.Name)
+	}
+	if c.PoliciesPostponed {
+		off.On = append(off.On, catalogue.NetworkPolicies)
 	}
 	begin := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Steps: step.List{off}, Needs: []plan.ID{controlplane.Ready(c)}}
 	tasks := []plan.Task{begin}
@@ -91,6 +105,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if steps := slices.Concat(directories(c), volumes(c, h), images, files); len(steps) > 0 {
 			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "image", Steps: steps, Needs: []plan.ID{runtime.Task(h.Name)}})
 		}
+		if c.PoliciesPostponed {
+			continue
+		}
 		held, err := p.hold(c, h)
 		if err != nil {
 			return nil, err
@@ -105,7 +122,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		t := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Part: a.Name, Steps: steps, Needs: []plan.ID{begin.ID()}}
 		for _, other := range tasks {
 			if h, _ := c.Host(other.Host); other.Part == "image" && needs(a.Name, h) {
-				t.Needs = append(t.Needs, other.ID(), cni.Ready(other.Host))
+				t.Needs = append(t.Needs, other.ID(), startsPods(a.Name, other.Host))
 			}
 			if other.Part == catalogue.LocalPath && keepsData(a) { // for its StorageClass
 				t.Needs = append(t.Needs, other.ID())
@@ -117,6 +134,14 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	tasks = append(tasks, derived)
 	manifests, errManifests := p.manifests(c, tasks)
 	return append(tasks, manifests...), errors.Join(err, errManifests)
+}
+
+// startsPods returns the task after which a host can start the pods of an add-on. Those that enforce policies need no pod network.
+func startsPods(addon, host string) plan.ID {
+	if addon == catalogue.NetworkPolicies {
+		return kubelet.Task(host)
+	}
+	return cni.Ready(host)
 }
 
 // needs reports whether a host needs an image of the add-on.

@@ -74,9 +74,11 @@ func controlPlane(t *testing.T) *steptest.World {
 	return w
 }
 
+const noPolicies = "addons: {network-policies: {enabled: false}}"
+
 // Each add-on is installed once, loses what a new release no longer has, and leaves nothing.
 func TestAddonsComeAndGo(t *testing.T) {
-	none := phasestest.Cluster(t, phasestest.OneAndTwo()...)
+	none := phasestest.Cluster(t, append(phasestest.OneAndTwo(), noPolicies, "podSecurity: {enforce: privileged}")...)
 	for _, known := range catalogue.All() {
 		t.Run(known.Name, func(t *testing.T) {
 			w := controlPlane(t)
@@ -84,6 +86,10 @@ func TestAddonsComeAndGo(t *testing.T) {
 				t.Errorf("without add-ons something changes: %q", changed)
 			}
 			c := phasestest.Cluster(t, append(phasestest.OneAndTwo(), phasestest.Addons(known.Name)...)...)
+			c.PodSecurity = none.PodSecurity
+			if !known.Default {
+				c.Inventory = c.WithoutAddon(catalogue.NetworkPolicies)
+			}
 			tasks := planned(t, c)
 			if changed := apply(t, w, tasks); len(changed) < 3 {
 				t.Errorf("switched on: only %q", changed)
@@ -127,13 +133,13 @@ func TestImages(t *testing.T) {
 		}
 		return hosts
 	}
-	if got := uploaded(); len(got) > 0 {
+	if got := uploaded(noPolicies); len(got) > 0 {
 		t.Errorf("without add-ons: %q", got)
 	}
-	if got := uploaded("addons: [local-path]"); !slices.Equal(got, []string{"cp-1", "w-1", "w-2"}) {
+	if got := uploaded("addons: {local-path: {}, network-policies: {enabled: false}}"); !slices.Equal(got, []string{"cp-1", "w-1", "w-2"}) {
 		t.Errorf("every node can have volumes, and local-path is uploaded to %q", got)
 	}
-	if got := uploaded("addons: [metrics-server]"); !slices.Equal(got, []string{"cp-1"}) {
+	if got := uploaded("addons: {metrics-server: {}, network-policies: {enabled: false}}"); !slices.Equal(got, []string{"cp-1"}) {
 		t.Errorf("metrics-server runs on control planes, and is uploaded to %q", got)
 	}
 }
@@ -145,7 +151,7 @@ func TestHold(t *testing.T) {
 	for _, test := range []struct {
 		lines []string
 		want  bool
-	}{{nil, false}, {[]string{"addons: [network-policies]"}, true}, {[]string{"addons: [metrics-server]"}, false}} {
+	}{{[]string{noPolicies}, false}, {nil, true}, {[]string{"addons: [metrics-server]"}, true}, {[]string{noPolicies}, false}} {
 		hosts := 0
 		for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), test.lines...)...)) {
 			if task.Part != "hold" {
@@ -180,7 +186,7 @@ func TestMissing(t *testing.T) {
 // deleted first, and the add-on is done when they admit an Issuer.
 func TestCertManager(t *testing.T) {
 	var files, order []string
-	for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), "addons: [cert-manager]")...)) {
+	for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), "addons: {cert-manager: {}, network-policies: {enabled: false}}", "podSecurity: {enforce: privileged}")...)) {
 		for _, s := range task.Steps {
 			switch s := s.(type) {
 			case step.Install:

@@ -4,6 +4,7 @@ package addons
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
@@ -14,15 +15,26 @@ import (
 	"github.com/muster-project/muster/plan/step"
 )
 
-// derivedPart is the task for the objects that follow from the keys containerd.runtimes and exposeMetrics.
+// derivedPart is the task for the objects that follow from the keys containerd.runtimes, exposeMetrics and podSecurity.
 const derivedPart = "derived"
 
 func (p Phase) derived(c phases.Cluster) (plan.Task, error) {
 	classes, errClasses := pruned(c, kube.RuntimeClasses, c.Runtimes(), addons.RuntimeClass)
 	wanted, errImage := targets(c)
 	sets, errSets := pruned(c, kube.In(kube.DaemonSets, kube.System), wanted, addons.Target.Objects)
-	t := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Part: derivedPart, Steps: append(classes, sets...), Needs: []plan.ID{controlplane.Ready(c)}}
+	t := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Part: derivedPart, Steps: slices.Concat(podSecurity(c), classes, sets), Needs: []plan.ID{controlplane.Ready(c)}}
 	return t, errors.Join(errClasses, errImage, errSets)
+}
+
+// podSecurity returns the step that records the enforcement of a standard.
+func podSecurity(c phases.Cluster) step.List {
+	switch {
+	case c.PodSecurity.LabelsNamespaces():
+		return step.List{step.WorkloadsAdmitted{As: c.AsAdmin(), Once: true}}
+	case c.PodSecurity.Enforce == inventory.Privileged:
+		return nil
+	}
+	return step.List{step.PodSecurityRecord(c.AsAdmin())}
 }
 
 // pruned returns the steps after which a collection has the object of each input, and no former ones.

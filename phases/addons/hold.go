@@ -7,22 +7,23 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/kubelet"
+	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
-// holdPart is the part of the tasks for muster-network-policies.service.
-const holdPart = "hold"
-
-// hold plans the unit that holds connections of pods after a boot. It is installed while the kubelet
-// runs, and then holds none. Without the add-on it is removed, and with it all rules of policies.
+// hold plans the unit that holds connections of pods after a boot. It holds none if it is installed while the kubelet
+// runs. On a worker that joins it precedes the kubelet, as policies may select its first pods. Without the add-on it is removed, and with it all rules of policies.
 func (p Phase) hold(c phases.Cluster, h inventory.Host) (plan.Task, error) {
-	t := plan.Task{Host: h.Name, Phase: p.Name(), Part: holdPart, Needs: []plan.ID{kubelet.Task(h.Name)}}
+	t := plan.Task{Host: h.Name, Phase: p.Name(), Part: kubelet.HoldPart, Needs: []plan.ID{kubelet.Task(h.Name)}}
 	if _, on := c.Addon(catalogue.NetworkPolicies); !on {
 		t.Steps = step.List{step.Retired{As: c.AsKubelet(), Node: h.Name, Unit: templates.NetworkPoliciesService, Pods: "k8s-app=kube-network-policies"}}
 		return t, nil
+	}
+	if c.Joins(h) {
+		t.Needs = []plan.ID{preflight.Task(h.Name)}
 	}
 	files, err := phases.Files(phases.PathAndTemplate{Path: phases.Unit(templates.NetworkPoliciesService), Template: templates.NetworkPoliciesUnit{}})
 	t.Steps = append(files, services.NetworkPolicies().Step())

@@ -92,7 +92,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 				return fmt.Errorf("%s has the %s, which %s has with other content: remove one", file.Path, m, earlier.File)
 			}
 			l.seen[id] = m
-			l.steps = append(l.steps, m)
+			l.steps = append(l.c.Admit(l.steps, o), m)
 			l.accepted.Objects = append(l.accepted.Objects, m)
 			ready.Objects = append(ready.Objects, id)
 		}
@@ -106,6 +106,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 
 func (l *lineup) addChart(chart inventory.Chart) {
 	s := step.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout, NoWait: chart.Wait != nil && !*chart.Wait}
+	s.LabelNamespaces = l.c.PodSecurity.LabelsNamespaces()
 	if proxy := l.c.Proxy; chart.Chart == "" {
 		s.Archive = []byte(chart.Archive.Text)
 	} else {

@@ -42,6 +42,9 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 			l.pruned.Objects = append(l.pruned.Objects, l.identity(o))
 		}
 	}
+	if l.accepted.Unreadable == "" {
+		l.pruned.Claims = l.pruned.Deletes(c.DependentClaims)
+	}
 	first := c.ControlPlane().Name
 	apply := plan.Task{Host: first, Phase: p.Name(), Part: manifestsPart, Steps: append(l.steps, l.pruned), Needs: []plan.ID{coredns.Works(c)}}
 	if l.accepted.Unreadable != "" { // which does not stop plans that leave these tasks out, such as that of a restore

@@ -32,7 +32,7 @@ func TestResources(t *testing.T) {
 		}
 	}
 	c.Settings.Resources["dns"] = inventory.Resources{}
-	if _, err := all.Plan(c); err == nil || !strings.HasSuffix(err.Error(), "one of coredns") {
+	if _, err := all.Plan(c); err == nil || !strings.HasSuffix(err.Error(), "one of coredns, kube-network-policies") {
 		t.Errorf("an unknown workload: %v", err)
 	}
 }

@@ -82,6 +82,12 @@ func inventoryFiles(inv inventory.Inventory) InventoryFiles {
 	return files
 }
 
+// EncodeFiles returns the content of templates.InventoryFilesPath.
+func EncodeFiles(inv inventory.Inventory) []byte {
+	text, _ := json.Marshal(inventoryFiles(inv)) // it has only strings, numbers and bytes
+	return text
+}
+
 // CopiesInventory reports whether a task only copies the inventory to a control plane. A
 // host that joins changes that.
 func CopiesInventory(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == inventoryPart }
@@ -108,13 +114,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		referred, err := json.Marshal(inventoryFiles(c.Inventory))
-		if err != nil {
-			return nil, err
-		}
 		source := step.List{
 			step.File{Path: templates.InventoryPath, Mode: 0o600, Data: string(c.Source)},
-			step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: string(referred)},
+			step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: string(EncodeFiles(c.Inventory))},
 		}
 		needs := []plan.ID{cert.Task(h.Name)}
 		member := append(etcd.Before(c, h), needs...) // which uses the same program

@@ -26,7 +26,7 @@ func (p Phase) manifests(c phases.Cluster) (plan.Task, error) {
 			return plan.Task{}, fmt.Errorf("%s: %w", file.Path, err)
 		}
 		for _, o := range all {
-			task.Steps = append(task.Steps, step.Manifest{
+			task.Steps = append(c.Admit(task.Steps, o), step.Manifest{
 				As: c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, YAML: o.YAML,
 			})
 		}

@@ -193,7 +193,7 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.AuthenticationPath, Template: templates.Authentication{Issuer: issuer(c)}},
-		phases.PathAndTemplate{Path: templates.AdmissionPath, Template: templates.Admission{Enforce: c.PodSecurity.Enforce}},
+		phases.PathAndTemplate{Path: templates.AdmissionPath, Template: templates.Admission{Enforce: c.PodSecurity.Standard()}},
 		phases.PathAndTemplate{Path: templates.AuditPolicyPath, Template: auditPolicy(c)},
 		phases.PathAndTemplate{Path: phases.Unit(templates.APIServerService), Template: apiServerUnit(c, h)},
 	)
@@ -210,11 +210,12 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if c.Emulate != "" {
 		use = slices.Concat(files, programs.Use)
 	}
-	steps := append(slices.Concat(authorization, use),
+	before, after := admitWorkloads(c, h)
+	steps := append(slices.Concat(before, authorization, use),
 		services.APIServer().Step(),
 		step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
 	)
-	return append(steps, nothingRevoked(c, h)...), nil
+	return slices.Concat(steps, nothingRevoked(c, h), after), nil
 }
 
 func apiServerUnit(c phases.Cluster, h inventory.Host) templates.APIServerUnit {

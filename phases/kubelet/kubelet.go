@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -41,6 +42,9 @@ func (Phase) About() string { return "run the kubelets, which register their nod
 
 // Task is the ID of a host's joined kubelet.
 func Task(host string) plan.ID { return plan.Task{Host: host, Phase: "kubelet"}.ID() }
+
+// HoldPart is the part of the task of phase addons that holds the connections of pods until NetworkPolicies apply.
+const HoldPart = "hold"
 
 // Installed is the ID of the task that uploads a host's kubelet.
 func Installed(host string) plan.ID {
@@ -86,6 +90,9 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	join := plan.Task{
 		Host: h.Name, Phase: p.Name(), Steps: append(programs.Use, service...),
 		Needs: []plan.ID{install.ID(), controlplane.Ready(c), controlplane.Signs(c), cert.Task(h.Name), runtime.Task(h.Name), balancer.Task(h.Name)},
+	}
+	if _, on := c.Addon(catalogue.NetworkPolicies); on && c.Joins(h) {
+		join.Needs = append(join.Needs, plan.Task{Host: h.Name, Phase: "addons", Part: HoldPart}.ID())
 	}
 	serves := plan.Task{
 		Host: h.Name, Phase: p.Name(), Part: "serving", Needs: []plan.ID{join.ID()},

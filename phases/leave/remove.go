@@ -21,7 +21,7 @@ import (
 type Drain struct {
 	Timeout time.Duration // 0 ends the pods at once, with the host's services
 	// DeleteLocalData and DeleteUnmanaged are those of step.Drain. The first also allows a host
-	// with volumes of local-path to leave the cluster.
+	// with local volumes to leave the cluster.
 	DeleteLocalData, DeleteUnmanaged bool
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/inventory"
 )
@@ -38,6 +39,9 @@ func needed(s subject, modules []string) []string {
 		switch name {
 		case "vxlan":
 			return !s.host.IsNode() || s.inventory.Network.Backend != inventory.VXLAN
+		case "nft_queue", "nfnetlink_queue":
+			_, enforces := s.inventory.Addon(catalogue.NetworkPolicies)
+			return !s.host.IsNode() || !enforces
 		case "ip_vs", "ip_vs_rr", "dummy":
 			return !s.host.IsNode() || !s.inventory.Network.UsesIPVS()
 		}

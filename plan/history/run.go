@@ -23,6 +23,8 @@ type Run struct {
 	Goal string `json:"goal,omitempty"`
 	// Inventory is the SHA-256 checksum of the inventory, if the run has applied one.
 	Inventory string `json:"inventory,omitempty"`
+	// Files is the SHA-256 checksum of the files that this inventory refers to. Records of earlier releases lack it.
+	Files string `json:"files,omitempty"`
 	// Undoes are the IDs of the runs that this one undoes, oldest first.
 	Undoes []string `json:"undoes,omitempty"`
 	// Changed is how many steps have changed something, or have begun to, and Hosts are where, sorted.

@@ -194,6 +194,9 @@ func (a AddonPruned) Do(ctx context.Context, h *host.Host) error {
 		return nil
 	}
 	for _, o := range slices.Backward(former) {
+		if err := discardVolume(ctx, h, a.As, o); err != nil {
+			return err
+		}
 		if err := (NoObject{As: a.As, Path: path.Dir(o), Name: path.Base(o)}).Do(ctx, h); err != nil {
 			return err
 		}

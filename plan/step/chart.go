@@ -29,6 +29,8 @@ type Chart struct {
 	Env             []string      `json:",omitempty"` // of helm
 	Timeout         time.Duration
 	NoWait          bool `json:",omitempty"` // for its pods
+	// LabelNamespaces allows privileged pods in the namespaces whose workloads need that; see PrivilegedNamespace.
+	LabelNamespaces bool `json:",omitempty"`
 	// Decrypted has the indexes of those Values that no plan or error may show.
 	Decrypted []int `json:",omitempty"`
 	// CA, User and Password are for the server of Source.
@@ -123,6 +125,9 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 	}
 	if err == nil && last.exists() {
 		err = c.keepsData(ctx, h)
+	}
+	if err == nil && c.LabelNamespaces {
+		err = c.labelNamespaces(ctx, h, report)
 	}
 	if err == nil {
 		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntry(t.Releases, c.release()) })

@@ -3,10 +3,8 @@
 package step
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -32,19 +30,22 @@ func (c Chart) removable(ctx context.Context, h *host.Host) (bool, error) {
 	return true, nil
 }
 
-// keepsData refuses an upgrade after which the release lacks an object with data.
+// keepsData refuses an upgrade after which the release lacks an object with data, or the owner of a claim.
 func (c Chart) keepsData(ctx context.Context, h *host.Host) error {
 	data, err := c.data(ctx, h)
+	if err != nil {
+		return err
+	}
+	claims, err := DependentClaims(host.Reader(ctx, h.API, c.As))
+	for _, d := range claims {
+		if d.Release == c.release() {
+			data = append(data, Manifest{Kind: d.Kind, Name: d.Name})
+		}
+	}
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	var next struct{ Manifest string }
-	out, err := c.upgrade(ctx, h, "--dry-run=server", "--output=json")
-	out = out[max(bytes.IndexByte(out, '{'), 0):] // after the lines of a download
-	if err = cmp.Or(err, json.Unmarshal(out, &next)); err != nil {
-		return err
-	}
-	all, err := objects.Parse(next.Manifest)
+	all, err := c.rendered(ctx, h)
 	for _, m := range data {
 		if err == nil && !slices.ContainsFunc(all, func(o objects.Object) bool { return o.Kind == m.Kind && o.Name == m.Name }) {
 			err = fmt.Errorf("the upgrade would delete the %s, which may hold data: correct the values, or delete it yourself first", m)

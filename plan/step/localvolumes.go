@@ -3,10 +3,11 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"path"
 	"strings"
 	"time"
 
@@ -14,14 +15,14 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/prose"
 )
 
 func listVolumes(ctx context.Context, h *host.Host, as host.Credentials) ([]kube.Volume, error) {
 	return kube.List[kube.Volume](host.Reader(ctx, h.API, as), kube.Volumes)
 }
 
-// NoLocalVolumes checks that nodes have no volumes of local-path, whose data are lost when their
-// hosts leave the cluster. Volumes whose claims are being deleted do not count.
+// NoLocalVolumes checks that nodes have no local volumes, which the cluster loses when their hosts leave it.
 type NoLocalVolumes struct {
 	As    host.Credentials
 	Nodes []string
@@ -30,7 +31,7 @@ type NoLocalVolumes struct {
 var _ = declare[NoLocalVolumes]("local-volumes", stays)
 
 func (n NoLocalVolumes) String() string {
-	return "no volumes of local-path on " + strings.Join(n.Nodes, ", ")
+	return "check the local volumes of " + strings.Join(n.Nodes, ", ")
 }
 
 // Touches returns nil: the step changes nothing on the host.
@@ -38,50 +39,30 @@ func (n NoLocalVolumes) Touches() []Touch { return nil }
 
 // Done reports whether there are none.
 func (n NoLocalVolumes) Done(ctx context.Context, h *host.Host) (bool, error) {
-	found, err := n.withData(ctx, h)
-	return err == nil && len(found) == 0, err
+	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Nodes...)
+	return err == nil && n.Refusal(all) == nil, err
 }
 
 // Do changes nothing: it returns an error with the volumes.
 func (n NoLocalVolumes) Do(ctx context.Context, h *host.Host) error {
-	found, err := n.withData(ctx, h)
-	if err != nil || len(found) == 0 {
-		return err
-	}
-	return fmt.Errorf("local-path volumes would be lost: %s: save what is needed, delete the claims "+
-		"(`kubectl delete pvc --wait=false -n NAMESPACE NAME`) and run the command again; `muster apply` then creates those of add-ons again. "+
-		"--delete-local-data continues without the data and keeps your own claims, whose pods do not start until you delete them", strings.Join(found, ", "))
+	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Nodes...)
+	return cmp.Or(err, n.Refusal(all))
 }
 
-// withData describes the volumes of the nodes whose data are still wanted.
-func (n NoLocalVolumes) withData(ctx context.Context, h *host.Host) ([]string, error) {
-	all, err := listVolumes(ctx, h, n.As)
-	if err != nil {
-		return nil, err
+// Refusal returns an error that names those of a cluster's volumes which would be lost, or nil if there are none.
+func (n NoLocalVolumes) Refusal(all []kube.PinnedVolume) error {
+	lost := kube.LocalVolumes(all, n.Nodes)
+	if len(lost) == 0 {
+		return nil
 	}
-	var found []string
-	for _, v := range all {
-		node := v.Metadata.Annotations[catalogue.VolumeNode]
-		if !slices.Contains(n.Nodes, node) {
-			continue
-		}
-		ref := v.Spec.ClaimRef
-		if v.Spec.PersistentVolumeReclaimPolicy != "Delete" {
-			found = append(found, fmt.Sprintf("PersistentVolume %s on %s (retained: delete it, too)", v.Metadata.Name, node))
-			continue
-		}
-		c, err := getClaim(ctx, h, n.As, kube.Object(kube.Claims, ref.Namespace, ref.Name))
-		if err != nil {
-			return nil, err
-		}
-		if c != nil && c.Metadata.DeletionTimestamp == "" && c.Spec.VolumeName == v.Metadata.Name {
-			found = append(found, fmt.Sprintf("claim %s/%s on %s", ref.Namespace, ref.Name, node))
-		}
+	var names []string
+	for _, v := range lost {
+		names = append(names, v.String())
 	}
-	return found, nil
+	return fmt.Errorf("the cluster would lose %s: copy the data that you need, and run the command again with --delete-local-data", prose.ShortList(names))
 }
 
-// NoAddonClaims deletes the claims of add-ons whose volumes of local-path were on a node that has left
+// NoAddonClaims deletes the claims of add-ons whose local volumes were on a node that has left
 // the cluster, and waits until they are gone. The add-ons then get new ones.
 type NoAddonClaims struct {
 	As      host.Credentials
@@ -98,15 +79,17 @@ func (n NoAddonClaims) Touches() []Touch { return nil }
 
 // Done reports whether there are none.
 func (n NoAddonClaims) Done(ctx context.Context, h *host.Host) (bool, error) {
-	names, err := n.claims(ctx, h)
-	return err == nil && len(names) == 0, err
+	volumes, err := n.volumes(ctx, h)
+	return err == nil && len(volumes) == 0, err
 }
 
-// Do deletes them.
+// Do deletes them with their PersistentVolumes, which have no data to keep.
 func (n NoAddonClaims) Do(ctx context.Context, h *host.Host) error {
-	names, err := n.claims(ctx, h)
-	for _, name := range names {
-		err = errors.Join(err, NoObject{As: n.As, Path: addonClaims, Name: name}.Do(ctx, h))
+	volumes, err := n.volumes(ctx, h)
+	var names []string
+	for _, v := range volumes {
+		names = append(names, v.Claim)
+		err = errors.Join(err, NoObject{As: n.As, Path: kube.Volumes, Name: v.Name}.Do(ctx, h), NoObject{As: n.As, Path: addonClaims, Name: path.Base(v.Claim)}.Do(ctx, h))
 	}
 	if err != nil {
 		return err
@@ -117,25 +100,42 @@ func (n NoAddonClaims) Do(ctx context.Context, h *host.Host) error {
 	return poll.Until(ctx, func(ctx context.Context) (bool, error) { return n.Done(ctx, h) })
 }
 
-// claims returns their names.
-func (n NoAddonClaims) claims(ctx context.Context, h *host.Host) ([]string, error) {
-	all, err := listVolumes(ctx, h, n.As)
+// volumes returns those that are bound to such claims.
+func (n NoAddonClaims) volumes(ctx context.Context, h *host.Host) ([]kube.PinnedVolume, error) {
+	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Node)
 	if err != nil {
 		return nil, err
 	}
-	var names []string
+	var found []kube.PinnedVolume
 	for _, v := range all {
-		ref := v.Spec.ClaimRef
-		if v.Metadata.Annotations[catalogue.VolumeNode] != n.Node || ref.Namespace != "kube-system" {
+		if !v.LocalTo([]string{n.Node}) || path.Dir(v.Claim) != kube.System {
 			continue
 		}
-		c, err := getClaim(ctx, h, n.As, addonClaims+"/"+ref.Name)
+		c, err := getClaim(ctx, h, n.As, addonClaims+"/"+path.Base(v.Claim))
 		if err != nil {
 			return nil, err
 		}
-		if c != nil && c.Metadata.hasMuster() && c.Spec.VolumeName == v.Metadata.Name {
-			names = append(names, ref.Name)
+		if c != nil && c.Metadata.hasMuster() {
+			found = append(found, v)
 		}
 	}
-	return names, nil
+	return found, nil
+}
+
+// discardVolume deletes the local-path volume of an object that is a claim, so that its data is not kept after the claim's deletion.
+func discardVolume(ctx context.Context, h *host.Host, as host.Credentials, object string) error {
+	if path.Dir(object) != addonClaims {
+		return nil
+	}
+	c, err := getClaim(ctx, h, as, object)
+	if err != nil || c == nil || c.Spec.StorageClassName != catalogue.LocalPath {
+		return err
+	}
+	all, err := listVolumes(ctx, h, as)
+	for _, v := range all {
+		if v.Metadata.Name == c.Spec.VolumeName && v.Spec.PersistentVolumeReclaimPolicy == "Delete" {
+			return NoObject{As: as, Path: kube.Volumes, Name: v.Metadata.Name}.Do(ctx, h)
+		}
+	}
+	return err
 }

@@ -60,29 +60,40 @@ func (m Manifest) Touches() []Touch { return nil }
 // object finds the collection of the object.
 func (m Manifest) object(ctx context.Context, h *host.Host) (Object, error) {
 	path := kube.Group(m.APIVersion)
-	var known struct { // k8s.io/apimachinery/pkg/apis/meta/v1, APIResourceList
-		Resources []struct {
-			Name, Kind string
-			Namespaced bool
-		}
-	}
-	if err := getObject(ctx, h, m.As, path, &known); err != nil && !host.IsNotFound(err) {
+	var served resourceList
+	if err := getObject(ctx, h, m.As, path, &served); err != nil && !host.IsNotFound(err) {
 		return Object{}, err
 	}
-	for _, r := range known.Resources {
-		if r.Kind != m.Kind || strings.Contains(r.Name, "/") { // such as deployments/status
-			continue
-		}
-		if r.Namespaced {
-			path += "/namespaces/" + cmp.Or(m.Namespace, "default")
-		}
-		o := Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML}
-		if m.File != "" {
-			o.Manager = manifestsRecord
-		}
-		return m.withoutScaledReplicas(ctx, h, o)
+	r, known := served.of(m.Kind)
+	if !known {
+		return Object{}, errUnknownKind
 	}
-	return Object{}, errUnknownKind
+	if r.Namespaced {
+		path += "/namespaces/" + cmp.Or(m.Namespace, "default")
+	}
+	o := Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML}
+	if m.File != "" {
+		o.Manager = manifestsRecord
+	}
+	return m.withoutScaledReplicas(ctx, h, o)
+}
+
+// resourceList is APIResourceList of k8s.io/apimachinery/pkg/apis/meta/v1.
+type resourceList struct{ Resources []apiResource }
+
+type apiResource struct {
+	Name, Kind string
+	Namespaced bool
+}
+
+// of returns the resource of a kind, and whether there is one.
+func (l resourceList) of(kind string) (apiResource, bool) {
+	for _, r := range l.Resources {
+		if r.Kind == kind && !strings.Contains(r.Name, "/") { // such as deployments/status
+			return r, true
+		}
+	}
+	return apiResource{}, false
 }
 
 // Done compares the object as Object does. One of an unknown kind does not exist.

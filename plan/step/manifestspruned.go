@@ -15,12 +15,14 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 )
 
-// ManifestsPruned deletes the objects and releases that the inventory has installed and no longer has. It deletes no data:
-// volumes, claims, namespaces and definitions of kinds stay, and a release with one of these is refused.
+// ManifestsPruned deletes the objects and releases that the inventory has installed and no longer has. Volumes,
+// claims, namespaces and definitions of kinds stay, and a release with one of these is refused.
 type ManifestsPruned struct {
 	As       host.Credentials
 	Objects  []Manifest `json:",omitempty"` // that stay, without YAML
 	Releases []string   `json:",omitempty"` // that stay, as namespace/name
+	// Claims are those that may be deleted with their owners. The step refuses to delete any other one.
+	Claims []DependentClaim `json:",omitempty"`
 }
 
 var _ = declare[ManifestsPruned]("manifests-pruned", ReasonOther)
@@ -41,6 +43,24 @@ func (p ManifestsPruned) former(ctx context.Context, h *host.Host) (tracked, err
 		return tracked{}, err
 	}
 	return tracked{Created: withoutEntries(t.Created, stay...), Releases: withoutEntries(t.Releases, p.Releases...)}, nil
+}
+
+// Deletes returns those of some claims whose owners the step deletes.
+func (p ManifestsPruned) Deletes(all []DependentClaim) []DependentClaim {
+	return slices.DeleteFunc(slices.Clone(all), func(d DependentClaim) bool {
+		return slices.Contains(p.Releases, d.Release) || slices.ContainsFunc(p.Objects, d.ownedBy)
+	})
+}
+
+// keepsClaims returns an error if the step would delete a claim that is not in Claims.
+func (p ManifestsPruned) keepsClaims(ctx context.Context, h *host.Host) error {
+	all, err := DependentClaims(host.Reader(ctx, h.API, p.As))
+	for _, d := range p.Deletes(all) {
+		if !slices.Contains(p.Claims, d) {
+			return fmt.Errorf("it would delete %s: add that to the inventory again, or run `muster apply` again to confirm the loss", d)
+		}
+	}
+	return err
 }
 
 func holdsData(collection string) bool {
@@ -72,6 +92,9 @@ func (p ManifestsPruned) Done(ctx context.Context, h *host.Host) (bool, error) {
 // Do deletes the newest objects first, and the releases after them, as these may have their controllers.
 func (p ManifestsPruned) Do(ctx context.Context, h *host.Host) error {
 	former, err := p.former(ctx, h)
+	if err == nil {
+		err = p.keepsClaims(ctx, h)
+	}
 	if err != nil {
 		return err
 	}

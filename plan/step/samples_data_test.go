@@ -75,8 +75,11 @@ func haveClaim(w world, class string) {
 
 func haveVolume(w world, node, policy string) {
 	haveClaim(w, "local-path")
-	w.API.Add("/api/v1/persistentvolumes/pvc-1", "metadata: {annotations: {local.path.provisioner/selected-node: "+node+"}}\n"+
-		"spec: {persistentVolumeReclaimPolicy: "+policy+", claimRef: {namespace: kube-system, name: logs}}")
+	w.API.Set(logsClaim, "kube-system", "metadata", "namespace")
+	w.API.Set(logsClaim, "logs", "metadata", "name")
+	w.API.Add("/api/v1/persistentvolumes/pvc-1", "metadata: {name: pvc-1}\n"+
+		"spec: {persistentVolumeReclaimPolicy: "+policy+", claimRef: {namespace: kube-system, name: logs}, capacity: {storage: 10Gi},\n"+
+		"  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: ["+node+"]}]}]}}}")
 }
 
 // refuses checks that a step fails with a text and changes no object or, without a text, that it succeeds.
@@ -96,8 +99,8 @@ func TestNoLocalVolumes(t *testing.T) {
 		deleted      bool // the claim
 		want         string
 	}{
-		{"w-1", "Delete", false, "claim kube-system/logs"},
-		{"w-1", "Delete", true, ""},
+		{"w-1", "Delete", false, "the volume kube-system/logs (10Gi) on w-1"},
+		{"w-1", "Delete", true, "PersistentVolume pvc-1"}, // whose data is still kept
 		{"w-1", "Retain", true, "PersistentVolume pvc-1"},
 		{"w-2", "Delete", false, ""},
 	} {

@@ -50,16 +50,23 @@ func (t *tracked) trimJob(object string, keep int) {
 	}
 }
 
+// trackedRecord is the ConfigMap manifestsRecord.
+type trackedRecord struct {
+	Data struct{ Created, Pending, Releases, Jobs string }
+}
+
+func (r trackedRecord) tracked() tracked {
+	d := r.Data
+	return tracked{strings.Fields(d.Created), strings.Fields(d.Pending), strings.Fields(d.Releases), strings.Fields(d.Jobs)}
+}
+
 func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
-	var record struct {
-		Data struct{ Created, Pending, Releases, Jobs string }
-	}
+	var record trackedRecord
 	err := getObject(ctx, h, as, kube.SystemConfigMaps+"/"+manifestsRecord, &record)
 	if host.IsNotFound(err) {
 		err = nil
 	}
-	d := record.Data
-	return tracked{strings.Fields(d.Created), strings.Fields(d.Pending), strings.Fields(d.Releases), strings.Fields(d.Jobs)}, err
+	return record.tracked(), err
 }
 
 // changeTracked is called by one task at a time.
@@ -122,6 +129,8 @@ func withoutEntries(list []string, entries ...string) []string {
 // apiVersion matches the version in the path of an object, which is the same object in all versions.
 var apiVersion = regexp.MustCompile(`^(/apis/[^/]+)/[^/]+`)
 
+func unversioned(object string) string { return apiVersion.ReplaceAllString(object, "$1") }
+
 // among returns those of some paths that are objects of the manifests.
 func among(ctx context.Context, h *host.Host, paths []string, manifests []Manifest) ([]string, error) {
 	if len(paths) == 0 {
@@ -133,9 +142,9 @@ func among(ctx context.Context, h *host.Host, paths []string, manifests []Manife
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m, err)
 		}
-		known[apiVersion.ReplaceAllString(o.url(""), "$1")] = true
+		known[unversioned(o.url(""))] = true
 	}
-	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !known[apiVersion.ReplaceAllString(p, "$1")] }), nil
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !known[unversioned(p)] }), nil
 }
 
 // kubectlName returns the arguments with which kubectl finds the object at a path.

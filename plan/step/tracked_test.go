@@ -92,6 +92,17 @@ func manifestSamples() []sample {
 			},
 		},
 		{
+			kind: "privileged-namespace", silence: silent,
+			make: func(w world) step.Step {
+				w.API.Add("/api/v1/namespaces/storage", "metadata: {name: storage}")
+				return step.PrivilegedNamespace{Name: "storage"}
+			},
+		},
+		{
+			kind: "workloads-admitted", silence: silent,
+			make: func(world) step.Step { return step.WorkloadsAdmitted{Once: true} },
+		},
+		{
 			kind: "manifests-pruned", silence: silent,
 			make: func(w world) step.Step { execute(w, listed(w, "v1", "Service", "web")); return step.ManifestsPruned{} },
 		},

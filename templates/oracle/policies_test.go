@@ -4,9 +4,15 @@ package oracle_test
 
 import (
 	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 	"k8s.io/apiserver/pkg/apis/audit"
 	"k8s.io/apiserver/pkg/audit/policy"
@@ -19,6 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/addons"
+	own "github.com/muster-project/muster/internal/podsecurity"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -62,7 +69,7 @@ func TestAuditedRequests(t *testing.T) {
 }
 
 func TestPodSecurityIsValid(t *testing.T) {
-	for enforce, want := range map[string][2]string{"": {"privileged", "baseline"}, "baseline": {"baseline", "baseline"}, "restricted": {"restricted", "restricted"}} {
+	for enforce, want := range map[string][2]string{"privileged": {"privileged", "baseline"}, "baseline": {"baseline", "baseline"}, "restricted": {"restricted", "restricted"}} {
 		text, err := templates.Admission{Enforce: enforce}.Render()
 		if err != nil {
 			t.Fatal(err)
@@ -84,6 +91,34 @@ func TestPodSecurityIsValid(t *testing.T) {
 		}
 		if d := config.Defaults; d.Enforce != want[0] || d.Warn != want[1] || d.Audit != want[1] || len(config.Exemptions.Namespaces) != 1 {
 			t.Errorf("%q: %+v, %+v", enforce, d, config.Exemptions)
+		}
+	}
+}
+
+// Upstream's test pods each pass or fail one check. They are those of the oldest supported version.
+func TestBaselineIsUpstreams(t *testing.T) {
+	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "k8s.io/pod-security-admission").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	evaluator, err := podsecurity.NewEvaluator(podsecurity.DefaultChecks(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, _ := filepath.Glob(strings.TrimSpace(string(module)) + "/test/testdata/*/v1.35/*/*.yaml")
+	if len(files) < 100 {
+		t.Fatalf("only %d test pods", len(files))
+	}
+	for _, file := range files {
+		var pod corev1.Pod
+		text, err := os.ReadFile(file)
+		if err := errors.Join(err, yaml.Unmarshal(text, &pod)); err != nil {
+			t.Fatal(err)
+		}
+		baseline := api.LevelVersion{Level: api.LevelBaseline, Version: api.LatestVersion()}
+		want := podsecurity.AggregateCheckResults(evaluator.EvaluatePod(baseline, &pod.ObjectMeta, &pod.Spec))
+		if reason := own.Reason("v1", "Pod", string(text)); want.Allowed != (reason == "") {
+			t.Errorf("%s: %q, and upstream has %q", file, reason, want.ForbiddenDetail())
 		}
 	}
 }

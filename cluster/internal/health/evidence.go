@@ -150,11 +150,17 @@ func (l *look) addLostData() {
 	}
 }
 
-// addUnlisted reports nodes that are not ready and have no row, on a control plane.
-func (l *look) addUnlisted() {
+// addUnlisted reports, on a control plane, the hosts without a row that muster has installed or whose nodes are not ready.
+func (l *look) addUnlisted(members []etcd.Member) {
+	abandoned := query.Abandoned(l.cluster.Inventory, l.nodes, members)
+	control := l.answering(inventory.ControlPlane)
 	for _, name := range l.status.Unlisted {
-		if node, is := l.nodes[name]; is && !node.Ready() {
-			l.host(l.answering(inventory.ControlPlane)[0]).found(diagnose.About(name, "node-unlisted", "node "+name+" is NotReady, and the inventory does not have it"))
+		switch node, isNode := l.nodes[name]; {
+		case len(control) == 0:
+		case isNode && !node.Ready():
+			l.host(control[0]).found(diagnose.About(name, "node-unlisted", "node "+name+" is NotReady, and the inventory does not have it"))
+		case slices.Contains(abandoned, name):
+			l.host(control[0]).found(diagnose.About(name, "node-unlisted", "the inventory does not have "+name+", which keeps its pods and credentials, and gets no upgrades"))
 		}
 	}
 }

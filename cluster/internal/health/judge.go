@@ -22,7 +22,7 @@ var (
 	// suspects are warnings, unless they can explain an error.
 	suspects = []string{"host-check", "conntrack-full", "keys-lost", "last-run", "drift"}
 	// warnings explain nothing.
-	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down", "workers-closed", "pool-strays"}
+	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down", "workers-closed", "pool-strays", "policies-ignored"}
 	// aside are faults and units that are not on the way of a user's request.
 	aside = []string{
 		"backup-fails", "renewal", "certificates-end", "version-skew", "node-unlisted", "api-cut-off", "pool-stuck", "pools-paused", pools.Unit,

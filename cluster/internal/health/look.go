@@ -101,6 +101,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 		return Status{}, err
 	}
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
+	enforced := l.enforcesPolicies()
 	l.reportEarly()
 	l.controlPlane(ctx)
 	// Not before the API has answered: on a small machine the start of a pod delays that.
@@ -128,7 +129,9 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.explainVersions()
 	l.addLostQuorum(l.factsOfAll())
 	l.addLostData()
-	l.addUnlisted()
+	l.addUnlisted(members)
+	l.addIgnoredPolicies(ctx, enforced)
+	l.addDeletedVolumes(ctx)
 	l.addClosedWorkers()
 	l.addPools(ctx)
 	l.conclude(ctx)

@@ -32,6 +32,8 @@ type Status struct {
 	ReturnsTo string `json:"returnsTo,omitempty"`
 	// Unlisted are hosts of the cluster that the inventory does not have.
 	Unlisted []string `json:"unlisted,omitempty"`
+	// DeletedVolumes are the local-path volumes whose claims are deleted, and whose data is still kept.
+	DeletedVolumes []DeletedVolume `json:"deletedVolumes,omitempty"`
 	// Pools is empty if the inventory has none, or if no API server answers.
 	Pools []pools.Status `json:"pools,omitempty"`
 }

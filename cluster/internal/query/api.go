@@ -17,8 +17,10 @@ import (
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
 	"github.com/muster-project/muster/templates"
@@ -93,6 +95,22 @@ func Nodes(ctx context.Context, inv inventory.Inventory, control []string, r Run
 		nodes[n.Metadata.Name] = n
 	}
 	return nodes, nil
+}
+
+// NetworkPolicies returns the namespace/name of each NetworkPolicy.
+func NetworkPolicies(get kube.Get) ([]string, error) {
+	var names []string
+	err := kube.Each(get, kube.NetworkPolicies, func(p kube.Any) { names = append(names, p.Metadata.Namespace+"/"+p.Metadata.Name) })
+	return names, err
+}
+
+// Abandoned returns those of Unlisted that muster has installed, and that no pool will take care of. They keep their
+// pods and credentials, and miss all upgrades. Other programs may register nodes, too.
+func Abandoned(inv inventory.Inventory, nodes map[string]diagnose.Node, members []etcd.Member) []string {
+	return slices.DeleteFunc(Unlisted(inv, nodes, members), func(name string) bool {
+		node, isNode := nodes[name]
+		return isNode && len(step.NotedFingerprints(node.Metadata.Annotations)) == 0 || pools.LeftOutWarning(inv, name) != ""
+	})
 }
 
 // Unlisted returns the names of nodes and members of etcd that the inventory does not

@@ -138,6 +138,13 @@ func (a *API) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, 
 	return nil, &host.StatusError{Code: http.StatusMethodNotAllowed, Message: c.Method}
 }
 
+// listable are the collections that the API lists.
+var listable = []string{
+	"configmaps", "cronjobs", "daemonsets", "deployments", "jobs", "namespaces", "networkpolicies", "nodes", "persistentvolumeclaims", "persistentvolumes",
+	"poddisruptionbudgets", "pods", "replicasets", "replicationcontrollers", "runtimeclasses", "secrets", "services", "statefulsets", "storageclasses",
+	"volumeattachments", "widgets",
+}
+
 func (a *API) get(target *url.URL) ([]byte, error) {
 	if body, ok := a.bodies[target.Path]; ok {
 		return body, nil
@@ -145,7 +152,7 @@ func (a *API) get(target *url.URL) ([]byte, error) {
 	if o, ok := a.objects[target.Path]; ok {
 		return o.json()
 	}
-	if slices.Contains([]string{"configmaps", "daemonsets", "deployments", "nodes", "runtimeclasses", "persistentvolumes", "pods", "poddisruptionbudgets", "secrets", "services", "statefulsets", "storageclasses", "volumeattachments"}, path.Base(target.Path)) {
+	if slices.Contains(listable, path.Base(target.Path)) {
 		return a.list(target)
 	}
 	return nil, &host.StatusError{Code: http.StatusNotFound, Message: target.Path + " not found"}

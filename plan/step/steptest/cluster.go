@@ -124,11 +124,12 @@ func (a *API) collection(of string) []*object {
 // list answers for a whole collection; it knows the selectors for pods of a node and for ConfigMaps with one label.
 func (a *API) list(target *url.URL) ([]byte, error) {
 	node, byNode := strings.CutPrefix(target.Query().Get("fieldSelector"), "spec.nodeName=")
+	name, byName := strings.CutPrefix(target.Query().Get("fieldSelector"), "metadata.name=")
 	label, value, byLabel := strings.Cut(target.Query().Get("labelSelector"), "=")
 	byLabel = byLabel && strings.HasSuffix(target.Path, "/configmaps")
 	items := []json.RawMessage{}
 	for _, o := range a.collection(target.Path) {
-		if byNode && o.field("spec", "nodeName") != node || byLabel && o.field("metadata", "labels", label) != value {
+		if byNode && o.field("spec", "nodeName") != node || byName && o.field("metadata", "name") != name || byLabel && o.field("metadata", "labels", label) != value {
 			continue
 		}
 		text, err := o.json()

@@ -148,7 +148,8 @@ func NewReplaceCommand() *cobra.Command {
 	}
 	o.AddRun(cmd)
 	o.AddDryRun(cmd)
-	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local-path volumes")
+	o.AddYes(cmd)
+	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local volumes")
 	return cmd
 }
 

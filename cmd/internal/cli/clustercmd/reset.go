@@ -18,6 +18,7 @@ type resetOptions struct {
 	session.Flags
 	reset cluster.ResetOptions
 	keys  []string
+	drain leave.Drain
 }
 
 // NewResetCommand returns the command reset.
@@ -34,13 +35,14 @@ func NewResetCommand() *cobra.Command {
 			"First, muster creates a backup and downloads it to this computer along with the existing backups, so that `muster restore` can " +
 			"restore the cluster. Backups do not include the contents of volumes. If muster cannot save and decrypt a backup, it asks you to " +
 			"confirm again. With --yes or without a terminal, it prints a warning and continues.\n\n" +
-			"If you name hosts, only those hosts are reset, and the rest of the cluster keeps running. Their pods are stopped without a drain, and their local-path " +
-			"volumes are deleted. To drain the hosts first, use `muster remove` instead. Afterwards, delete the hosts from the inventory.",
+			"If you name hosts, only those hosts are reset, and the rest of the cluster keeps running. Their pods are stopped without a drain. " +
+			"A host with local volumes needs --delete-local-data. To drain the hosts first, use `muster remove` instead. Afterwards, delete the hosts from the inventory.",
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
 	cmd.Flags().StringVar(&o.reset.Kubeconfig.Path, "kubeconfig", "", "kubeconfig file to remove the cluster from (default: the file that kubectl uses)")
 	cmd.Flags().BoolVar(&o.reset.DeleteBackups, "delete-backups", false, "save no backup on this computer: the reset cannot be undone")
+	cmd.Flags().BoolVar(&o.drain.DeleteLocalData, "delete-local-data", false, "reset the named hosts even if they have local volumes; their data is lost")
 	session.AddKeys(cmd, &o.keys)
 	o.AddLoss(cmd)
 	return cmd
@@ -48,7 +50,7 @@ func NewResetCommand() *cobra.Command {
 
 func (o *resetOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
 	if len(hosts) > 0 {
-		return remove(ctx, c, cluster.Remove{Hosts: hosts, Drain: leave.Drain{DeleteLocalData: true}})
+		return remove(ctx, c, cluster.Remove{Hosts: hosts, Drain: o.drain})
 	}
 	keys, err := session.ReadKeys(ctx, o.keys)
 	if err != nil {

@@ -108,8 +108,11 @@ func printPlans(out io.Writer, all []fleet.Answer[fleet.Preview], waves map[stri
 		if away := p.Applied.TakesAway(); len(away) > 0 {
 			below.WriteString(prose.Wrap("", a.Name+": its inventory takes away: "+strings.Join(away, "; ")))
 		}
-		if p.Reinstalls != "" {
-			below.WriteString(prose.Wrap("", a.Name+": "+p.Reinstalls))
+		if p.Question != "" {
+			question := cluster.Question{Text: a.Name + ": " + p.Question, Losses: p.Losses}
+			for line := range strings.Lines(question.String()) {
+				below.WriteString(prose.Wrap("", line))
+			}
 		}
 	}
 	t.Render()

@@ -52,7 +52,8 @@ func TestFleetReports(t *testing.T) {
 	plans := []fleet.Answer[fleet.Preview]{
 		answered("berlin-edge-0017", fleet.Preview{Version: "1.36.8 to 1.37.3", Summary: cluster.Summary{
 			Tasks: []cluster.PlannedTask{{Task: "a", Changes: []string{"x", "y"}}, {Task: "b", Changes: []string{"z"}}}, Restarts: []string{"cp-1", "w-1"}, Drains: []string{"w-1"},
-		}, Reinstalls: "w-1 loses a role: its pods move to other nodes, then it leaves the cluster and joins again"}, nil),
+			Question: "w-1 loses a role: its pods move to other nodes, then it leaves the cluster and joins again",
+		}}, nil),
 		answered("paris", fleet.Preview{Version: "1.37.3"}, &cluster.UnfitError{Findings: clitest.Findings()[:1]}), unreached,
 	}
 	outcome := fleet.Outcome{Results: []fleet.Result{

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,8 @@ func (r *fleetRun) rollout(ctx context.Context) error {
 
 // confirm answers a question that the proposal has not shown.
 func (r *fleetRun) confirm(_ context.Context, q cluster.Question) error {
-	if r.flags.yes || q.Optional {
+	shown := func(a fleet.Answer[fleet.Preview]) bool { return a.Value != nil && a.Value.Question == q.Text }
+	if r.flags.yes || q.Optional || slices.ContainsFunc(r.Previews, shown) {
 		return nil
 	}
 	return fmt.Errorf("not confirmed: %s Run the same command again to review it", q.Text)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -101,8 +102,21 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		fmt.Fprintln(out)
 		printSizes(out, st.Pools)
 	}
-	_, err := io.WriteString(out, render.Issues(st.Issues()))
+	_, err := io.WriteString(out, deletedVolumes(st)+render.Issues(st.Issues()))
 	return err
+}
+
+// deletedVolumes returns a paragraph about the volumes that are kept after the deletion of their claims, or "".
+func deletedVolumes(st cluster.Status) string {
+	if len(st.DeletedVolumes) == 0 {
+		return ""
+	}
+	var claims []string
+	for _, v := range st.DeletedVolumes {
+		claims = append(claims, fmt.Sprintf("%s on %s until %s", v.FormerClaim, v.Node, v.KeptUntil.UTC().Format(time.DateOnly)))
+	}
+	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help addons-guide deleted-volumes`.", prose.Plural(len(claims), "deleted claim"), prose.ShortList(claims))
+	return "\n" + prose.Wrap("", text)
 }
 
 // podCells are what came of a host's pod.

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package phases
+
+import (
+	"slices"
+
+	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/plan/step"
+)
+
+// Admit appends the step with which the pods of an object of the inventory pass Pod Security, if they need one
+// and no earlier step has labelled their namespace.
+func (c Cluster) Admit(steps step.List, o objects.Object) step.List {
+	if !c.PodSecurity.LabelsNamespaces() {
+		return steps
+	}
+	label, needed := step.PrivilegedFor(c.AsAdmin(), o, "default")
+	labelled := func(s step.Step) bool {
+		earlier, is := s.(step.PrivilegedNamespace)
+		return is && earlier.Name == label.Name
+	}
+	if !needed || slices.ContainsFunc(steps, labelled) {
+		return steps
+	}
+	return append(steps, label)
+}
