@@ -25,6 +25,81 @@ metadata:
 binaryData:
   ca.crt: {{ca "kubernetes"}}
 ---
+# The registry writes the names of its images here, and muster-image-guard reads them on each node.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  namespace: kube-system
+  name: registry-images
+  labels:
+    k8s-app: registry
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  namespace: kube-system
+  name: registry
+  labels:
+    k8s-app: registry
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  namespace: kube-system
+  name: muster:registry
+  labels:
+    k8s-app: registry
+rules:
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [registry-images]
+  verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  namespace: kube-system
+  name: muster:registry
+  labels:
+    k8s-app: registry
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: muster:registry
+subjects:
+- kind: ServiceAccount
+  namespace: kube-system
+  name: registry
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  namespace: kube-system
+  name: muster:image-guard
+  labels:
+    k8s-app: registry
+rules:
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [registry-images]
+  verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  namespace: kube-system
+  name: muster:image-guard
+  labels:
+    k8s-app: registry
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: muster:image-guard
+subjects:
+- apiGroup: rbac.authorization.k8s.io
+  kind: Group
+  name: system:nodes
+---
 # containerd does not use the cluster's DNS, so that the address is fixed.
 apiVersion: v1
 kind: Service
@@ -69,7 +144,7 @@ spec:
         k8s-app: registry
     spec:
       priorityClassName: system-cluster-critical
-      automountServiceAccountToken: false
+      serviceAccountName: registry
       nodeSelector:
         kubernetes.io/os: linux
       securityContext:

@@ -9,6 +9,7 @@
 //   - It has to be stopped while unused layers are deleted. This one deletes them when no client has
 //     changed an image for an hour.
 //   - It is the mirror of one registry at most. This one is a mirror of all, with the images that were pushed.
+//   - It does not record the names of its images in the Kubernetes API, where nodes find them while it is down.
 //   - It has the clients of the storage of three clouds, which make it three times as large.
 package main
 
@@ -19,6 +20,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -46,7 +48,11 @@ func main() {
 	flag.StringVar(&c.clientCA, "client-ca", "/config/ca.crt", "CAs of clients that may change images")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := serve(ctx, *listen, newStore(*directory, strings.Split(*groups, ",")), c)
+	names := record{
+		server:  "https://" + net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")),
+		account: "/var/run/secrets/kubernetes.io/serviceaccount",
+	}
+	err := serve(ctx, *listen, newStore(*directory, strings.Split(*groups, ","), names), c)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "distribution:", err)
@@ -55,7 +61,7 @@ func main() {
 }
 
 // newStore returns the registry on a directory, without its TLS.
-func newStore(directory string, publishers []string) *store {
+func newStore(directory string, publishers []string, names record) *store {
 	logrus.SetLevel(logrus.WarnLevel) // the handlers log every request
 	config := &configuration.Configuration{
 		Storage: configuration.Storage{
@@ -68,7 +74,7 @@ func newStore(directory string, publishers []string) *store {
 	}
 	config.HTTP.Secret, config.HTTP.RelativeURLs = rand.Text(), true
 	return &store{
-		images: handlers.NewApp(context.Background(), config), publishers: publishers,
+		images: handlers.NewApp(context.Background(), config), publishers: publishers, record: names,
 		driver: filesystem.New(filesystem.DriverParameters{RootDirectory: directory, MaxThreads: 100}),
 		free:   func() (uint64, error) { return free(directory) },
 	}
@@ -80,9 +86,20 @@ func free(directory string) (uint64, error) {
 	return fs.Bavail * uint64(fs.Bsize), err
 }
 
+// refreshRecord records all images, and returns how long to wait until the next time.
+func refreshRecord(ctx context.Context, s *store) time.Duration {
+	if err := s.recordAll(ctx); err != nil {
+		slog.Error("record the names of the images", "error", err)
+		return 5 * time.Second
+	}
+	return 10 * time.Minute
+}
+
 // serve answers requests until ctx ends, and then completes those that it has begun.
 func serve(ctx context.Context, listen string, s *store, c certificates) error {
 	server := http.Server{Addr: listen, Handler: s, TLSConfig: c.server(), ReadHeaderTimeout: 10 * time.Second}
+	// A registry that is ready has recorded its images, unless the API is down: nodes need the images then, too.
+	recordAgain := time.After(refreshRecord(ctx, s))
 	ended := make(chan error, 1)
 	go func() { ended <- server.ListenAndServeTLS("", "") }()
 	tick := time.NewTicker(idle / 6)
@@ -91,6 +108,8 @@ func serve(ctx context.Context, listen string, s *store, c certificates) error {
 		select {
 		case err := <-ended:
 			return err
+		case <-recordAgain:
+			recordAgain = time.After(refreshRecord(ctx, s))
 		case <-tick.C:
 			if err := s.collect(ctx, time.Now().Add(-idle)); err != nil {
 				slog.Error("delete unused layers", "error", err)

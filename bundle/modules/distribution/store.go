@@ -28,7 +28,9 @@ type store struct {
 	publishers []string // groups
 	driver     driver.StorageDriver
 	free       func() (bytes uint64, err error)
+	record     record
 
+	tagging  sync.Mutex   // held while tags and their record change
 	changing sync.RWMutex // held by requests that change images, and by collect
 	changed  atomic.Int64 // time of the last change, in nanoseconds of Unix; 0: none since the last collect
 }
@@ -53,7 +55,7 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodDelete || strings.Contains(r.URL.Path, "/manifests/") {
 		slog.Info("change", "method", r.Method, "path", r.URL.Path, "user", who)
 	}
-	s.images.ServeHTTP(w, r)
+	s.change(w, r)
 }
 
 // publisher returns the name of a client, and whether it may change images.

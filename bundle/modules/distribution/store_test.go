@@ -91,7 +91,7 @@ func (a *authority) client(t *testing.T, groups ...string) remote.Option {
 func run(t *testing.T) (s *store, a *authority, address string) {
 	a = newAuthority(t)
 	a.server(t)
-	s = newStore(t.TempDir(), []string{"publishers"})
+	s = newStore(t.TempDir(), []string{"publishers"}, newAPI(t).record)
 	server := httptest.NewUnstartedServer(s)
 	// httptest would add a certificate of its own to the configuration of StartTLS.
 	server.Listener = tls.NewListener(server.Listener, certificates{
