@@ -167,6 +167,20 @@ func Shim() Service {
 	}
 }
 
+// ImageGuard keeps containerd from pulling an image elsewhere that was pushed to the registry add-on.
+func ImageGuard() Service {
+	return Service{
+		Unit: templates.ImageGuardService, Roles: nodes(),
+		Wanted: func(inv inventory.Inventory) bool {
+			addon, on := inv.Addon(catalogue.Registry)
+			return on && slices.Contains(addon.Options["mirror"], "true")
+		},
+		Ports:  []Port{{Network: "tcp", Number: templates.ImageGuardPort, For: "guard of pushed images"}},
+		Inputs: []string{program("muster-node"), pkiFile(pki.Flannel("").CertFile()), pkiFile(pki.Kubernetes.CertFile())},
+		Leaves: []string{templates.ImageGuardStateDir},
+	}
+}
+
 // Containerd is the container runtime. The stock shims that it starts outlive it
 // (KillMode=process). It mounts in directories of its own below its data directory,
 // never directly in that: a mount there is a person's.

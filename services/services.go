@@ -78,7 +78,7 @@ func All() []Service {
 	return []Service{
 		Etcd(), Events(), APIServer(), ControllerManager(), Scheduler(), Approver(), VIP(), Addresses(), Backup(),
 		Balancer(),
-		Shim(), Containerd(), Kubelet(), Flanneld(), Reconciler(), Proxier(), KubeProxy(), NetworkPolicies(),
+		Shim(), ImageGuard(), Containerd(), Kubelet(), Flanneld(), Reconciler(), Proxier(), KubeProxy(), NetworkPolicies(),
 		Signer(), Renewal(), Pools(),
 	}
 }

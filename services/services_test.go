@@ -121,7 +121,7 @@ func TestPortsOfTheLoadBalancer(t *testing.T) {
 // a reset would report a difference.
 func TestDataDirs(t *testing.T) {
 	want := []string{
-		"/var/lib/cni", "/var/lib/containerd", "/var/lib/etcd", "/var/lib/kubelet", "/var/lib/muster-balancer", "/var/lib/muster-events", "/var/lib/muster-proxier",
+		"/var/lib/cni", "/var/lib/containerd", "/var/lib/etcd", "/var/lib/kubelet", "/var/lib/muster-balancer", "/var/lib/muster-events", "/var/lib/muster-image-guard", "/var/lib/muster-proxier",
 		"/var/log/containers", "/var/log/kube-apiserver", "/var/log/pods",
 	}
 	got := services.DataDirs()

@@ -86,8 +86,13 @@ func outputs() map[string]renderer {
 			Mirrors: []templates.RegistryHost{{URL: "https://10.96.0.11", CA: "/etc/kubernetes/pki/ca.crt", DialTimeout: 2 * time.Second}},
 			Server:  templates.RegistryHost{URL: "https://10.96.0.11/refused/v2", CA: "/etc/kubernetes/pki/ca.crt", DialTimeout: 2 * time.Second},
 		},
-		"hosts-server.toml":  templates.RegistryHosts{Server: templates.RegistryHost{URL: "https://10.96.0.11", CA: "/etc/kubernetes/pki/ca.crt"}},
-		"hosts-refused.toml": templates.RegistryHosts{Refused: "registries.only does not have this registry"},
+		"hosts-guarded.toml": templates.RegistryHosts{Mirrors: []templates.RegistryHost{
+			{URL: "https://10.96.0.11", CA: templates.ImageGuardCAPath, DialTimeout: 2 * time.Second},
+			{URL: templates.ImageGuardURL()},
+		}},
+		"muster-image-guard.service": templates.ImageGuardUnit{},
+		"hosts-server.toml":          templates.RegistryHosts{Server: templates.RegistryHost{URL: "https://10.96.0.11", CA: "/etc/kubernetes/pki/ca.crt"}},
+		"hosts-refused.toml":         templates.RegistryHosts{Refused: "registries.only does not have this registry"},
 		"kubelet.service": templates.KubeletUnit{
 			Node: "w-1", NodeIPs: []netip.Addr{addr("10.0.0.21")}, Labels: map[string]string{"disk": "ssd", "a": "100%"},
 		},

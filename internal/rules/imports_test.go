@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/pools", "internal/inventoryfile", "deploy", "release"},
 	{"bundle/build", "internal/pools/revision", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
 	{"diagnose", "internal/bundles", "services", "plan/history"},
-	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/reconciler", "agent/shutdown"},
+	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/imageguard", "agent/reconciler", "agent/shutdown"},
 	{"plan", "agent"},
 	{"phases"},
 	{"pool", "upgrade"},

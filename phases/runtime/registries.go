@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -36,15 +37,14 @@ func registries(c phases.Cluster) (step.Registries, error) {
 			all.Missing = s.Password.Source()
 		}
 	}
-	addon, on := c.Addon(catalogue.Registry)
-	if !on {
+	if _, on := c.Addon(catalogue.Registry); !on {
 		return all, nil
 	}
 	own, err := clusterRegistry(c)
 	if err != nil {
 		return all, err
 	}
-	if slices.Contains(addon.Options["mirror"], "true") {
+	if services.ImageGuard().Wanted(c.Inventory) {
 		all.Hosts = mirrored(c.Registries, all.Hosts, own)
 	}
 	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Own: true, Config: templates.RegistryHosts{Server: own}})
@@ -66,7 +66,8 @@ func named(r inventory.Registries) []string {
 }
 
 // mirrored returns the directories with the add-on's registry as the first mirror of all registries, except for
-// the bundle's: who may push images must not replace those of the cluster's own pods.
+// the bundle's: who may push images must not replace those of the cluster's own pods. The guard follows it, and
+// ends the search for images that were pushed.
 func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.RegistryHost) []step.RegistryHosts {
 	for _, name := range []string{inventory.AnyRegistry, bundle.Registry} {
 		if !slices.Contains(named(r), name) {
@@ -76,12 +77,14 @@ func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.Re
 		}
 	}
 	own.DialTimeout = mirrorTimeout
+	own.CA = templates.ImageGuardCAPath
+	guard := templates.RegistryHost{URL: templates.ImageGuardURL()}
 	for i := range all {
 		if all[i].Name == bundle.Registry {
 			continue
 		}
 		config := &all[i].Config
-		config.Mirrors = slices.Insert(config.Mirrors, 0, own)
+		config.Mirrors = slices.Insert(config.Mirrors, 0, own, guard)
 		if config.Refused != "" {
 			config.Refused, config.Server = "", own
 			config.Server.URL += "/refused/v2" // returns the reason (bundle/modules/distribution/mirror.go)

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/templates"
 )
 
 // configured returns the step for registries of a host, by directory.
@@ -95,14 +96,15 @@ func TestClusterRegistry(t *testing.T) {
 
 func TestClusterRegistryIsFirstMirror(t *testing.T) {
 	const own, harbor = "https://10.96.0.11:443", "https://harbor.example.org"
+	const guard = "http://127.0.0.1:10263"
 	for _, test := range []struct {
 		options, entry string
 		want           map[string][]string
 	}{
-		{"{}", "{}", map[string][]string{"_default": {own, "itself"}, "muster.local": {"itself"}}},
+		{"{}", "{}", map[string][]string{"_default": {own, guard, "itself"}, "muster.local": {"itself"}}},
 		{"{mirror: false}", "{only: [quay.io]}", map[string][]string{"_default": {"refused"}, "quay.io": {"itself"}}},
-		{"{}", "{mirrors: {docker.io: [" + harbor + "]}}", map[string][]string{"docker.io": {own, harbor, "itself"}, "_default": {own, "itself"}, "muster.local": {"itself"}}},
-		{"{}", "{only: [quay.io]}", map[string][]string{"quay.io": {own, "itself"}, "_default": {own, own + "/refused/v2"}, "muster.local": {"refused"}}},
+		{"{}", "{mirrors: {docker.io: [" + harbor + "]}}", map[string][]string{"docker.io": {own, guard, harbor, "itself"}, "_default": {own, guard, "itself"}, "muster.local": {"itself"}}},
+		{"{}", "{only: [quay.io]}", map[string][]string{"quay.io": {own, guard, "itself"}, "_default": {own, guard, own + "/refused/v2"}, "muster.local": {"refused"}}},
 	} {
 		all, _ := configured(t, "addons: {registry: "+test.options+"}", "registries: "+test.entry)
 		delete(all, "registry.muster.local")
@@ -118,5 +120,8 @@ func TestClusterRegistryIsFirstMirror(t *testing.T) {
 	all, _ := configured(t, "addons: [registry]")
 	if others := all["_default"]; !others.Optional || others.Config.Mirrors[0].DialTimeout == 0 {
 		t.Errorf("it replaces the file of an administrator, or waits for 30 s: %+v", others)
+	}
+	if ca := all["_default"].Config.Mirrors[0].CA; ca != templates.ImageGuardCAPath {
+		t.Errorf("with the CA %s containerd pulls while the guard does not run", ca)
 	}
 }

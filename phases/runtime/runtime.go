@@ -4,7 +4,7 @@
 // containerd with runc, muster's shim and the stock one, the image of pod
 // sandboxes, and the images of the inventory's archives.
 //
-// On hosts it owns containerd.service, muster-shim.service, /run/muster-shim,
+// On hosts it owns containerd.service, muster-shim.service, /run/muster-shim, muster-image-guard.service, /var/lib/muster-image-guard,
 // /etc/containerd, /var/lib/containerd, /run/containerd, /opt/containerd,
 // /run/runc, /run/nri, /etc/cni, /etc/crictl.yaml, links in /usr/local/bin, and /etc/sysctl.d/zz-muster.conf and
 // /etc/modules-load.d/muster.conf with what they set, and 10-muster.conf in /etc/modprobe.d and /etc/systemd/system/system.slice.d.
@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
+	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/step"
@@ -59,6 +60,9 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
 	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service, c.ImageSteps[h.Name]), Needs: []plan.ID{install.ID()}}
+	if services.ImageGuard().Wanted(c.Inventory) {
+		run.Needs = append(run.Needs, cert.Task(h.Name))
+	}
 	return []plan.Task{install, run}, nil
 }
 
@@ -128,7 +132,11 @@ func service(c phases.Cluster, h inventory.Host, config step.List) (step.List, e
 	if err != nil {
 		return nil, err
 	}
-	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}, registries, protection(c, h)}, config, files)
+	guarded, err := withImageGuard(c, h, registries)
+	if err != nil {
+		return nil, err
+	}
+	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}}, guarded, step.List{protection(c, h)}, config, files)
 	if own {
 		steps = append(steps, services.Shim().Step())
 	}

@@ -57,6 +57,7 @@ var jobs = map[string]job{
 	templates.BackupTimer:              {try: canStart(templates.BackupService, templates.BackupConfigPath), failure: "the next backup cannot start", fault: "backup-fails"},
 	templates.BalancerService:          {try: relays, failure: "it relays no request to an API server"},
 	templates.ShimService:              {try: succeeds(templates.BinDir+"/containerd-shim-muster-v2", "status"), failure: "it does not answer"},
+	templates.ImageGuardService:        {try: answers(templates.ImageGuardURL() + "/v2/"), failure: "it does not answer containerd"},
 	templates.ContainerdService:        {try: servesCRI, failure: "its CRI does not work"},
 	templates.KubeletService:           {try: answers(fmt.Sprintf("http://127.0.0.1:%d/healthz", services.KubeletHealthPort)), failure: "its health check fails"},
 	templates.FlanneldService:          {try: hasSubnet, failure: "it has published no subnet for pods"},

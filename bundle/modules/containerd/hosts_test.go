@@ -133,3 +133,49 @@ func TestWithoutSettings(t *testing.T) {
 		t.Errorf("%+v, %v", all, err)
 	}
 }
+
+// muster-image-guard depends on how containerd handles its answers (agent/imageguard), and on the missing CA while it
+// does not run.
+func TestGuardEndsTheSearch(t *testing.T) {
+	var elsewhere []string
+	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		elsewhere = append(elsewhere, r.URL.Path)
+		w.Header().Set("Content-Length", "2")
+		w.Header().Set("Docker-Content-Digest", digest)
+	}))
+	defer upstream.Close()
+	guard := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.String() != "/v2/shop/web/manifests/pushed?ns=docker.io":
+			w.WriteHeader(http.StatusNotFound)
+		case r.Method == http.MethodGet:
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprint(w, `{"errors": [{"code": "DENIED", "message": "the reason"}]}`)
+		}
+	}))
+	defer guard.Close()
+	down, ca, _ := server(t)
+	down.Close()
+	found := hosts(t, "_default", "hosts-guarded.toml", "https://10.96.0.11", down.URL, "/run/muster-image-guard/ca.crt", ca,
+		"http://127.0.0.1:10263", guard.URL, "registries.\n", "registries.\nserver = \""+upstream.URL+"\"\n")
+	resolve := func(tag string) error {
+		_, _, err := docker.NewResolver(docker.ResolverOptions{Hosts: found}).Resolve(t.Context(), "docker.io/shop/web:"+tag)
+		return err
+	}
+	if err := resolve("pushed"); err == nil || !strings.Contains(err.Error(), "the reason") {
+		t.Errorf("a pushed image: %v", err)
+	}
+	if err := resolve("other"); err != nil {
+		t.Errorf("another image: %v", err)
+	}
+	guard.Close()
+	if err := os.Remove(ca); err != nil {
+		t.Fatal(err)
+	}
+	if resolve("pushed") == nil {
+		t.Error("a pushed image is resolved without the guard")
+	}
+	if want := []string{"/v2/shop/web/manifests/other"}; !slices.Equal(elsewhere, want) {
+		t.Errorf("the image's own registry receives %q, want %q", elsewhere, want)
+	}
+}

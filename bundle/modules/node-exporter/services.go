@@ -30,7 +30,7 @@ import (
 func daemons() []string {
 	return []string{
 		"flanneld", "kube-controller-manager", "kube-scheduler",
-		"muster-addresses", "muster-approver", "muster-balancer", "muster-events", "muster-pools", "muster-reconciler", "muster-shim", "muster-signer", "muster-vip",
+		"muster-addresses", "muster-approver", "muster-balancer", "muster-events", "muster-image-guard", "muster-pools", "muster-reconciler", "muster-shim", "muster-signer", "muster-vip",
 	}
 }
 

@@ -22,6 +22,7 @@ var commands = []struct {
 	{"trial", "undo a change that is not confirmed, unless the host works", trial},
 	{"cni-config", "write the CNI configuration from flannel's subnet file", cniConfig},
 	{"reconcile", "keep a node's pod network as muster made it", reconcile},
+	{"guard-images", "keep pushed images from being pulled elsewhere", guardImages},
 	{"balance", "relay this node's connections to API servers that are ready", balance},
 	{"approve", "approve the serving certificates that kubelets ask for", approve},
 	{"addresses", "assign addresses of the machines' network to pods", addresses},

@@ -28,6 +28,7 @@ func probes() map[string]probe {
 		templates.SchedulerService:         answers("https://127.0.0.1:10259/livez"),
 		templates.KubeletService:           answers(fmt.Sprintf("http://127.0.0.1:%d/healthz", services.KubeletHealthPort)),
 		templates.BalancerService:          rewrites(templates.BalancerStatusPath),
+		templates.ImageGuardService:        answers(templates.ImageGuardURL() + "/v2/"),
 		templates.ContainerdService: func(ctx context.Context) error {
 			_, err := cri.New(templates.ContainerdSocket).Status(ctx)
 			return err
