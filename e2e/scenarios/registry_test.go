@@ -7,10 +7,13 @@ package scenarios
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"crypto/rand"
 	"errors"
 	"io"
 	"log"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -27,7 +30,127 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/muster-project/muster/lab"
 )
+
+// TestPushedImages has another registry with the same names as the pushed images, and lets the cluster's registry fail.
+//
+//verify:uses bundle/modules/distribution bundle/modules/local-path-provisioner
+func TestPushedImages(t *testing.T) {
+	u := newUser(t, lab.Spec{Name: "e2e-pushed", Machines: lab.Standard(1, 0, 0, 2048), SmallKernel: true})
+	u.edit(t, "\nhosts:\n", "\n"+userMirror+"addons: {local-path: {}, registry: {}}\nhosts:\n")
+	u.edit(t, "[control-plane, etcd]", "[control-plane, etcd, worker]")
+	u.mirror(t, helloImage(t, "hello from a stranger"), "shop/hello:1", "shop/hello:2", "shop/built:1")
+	u.muster(t, "bundle", "build")
+	u.muster(t, "init")
+	ours := helloImage(t, "hello from us")
+	u.muster(t, "images", "push", ours)
+	u.pushedStay(t, ours)
+}
+
+// pushedStay expects that the archive was pushed as shop/hello:1.
+func (u *user) pushedStay(t *testing.T, ours string) {
+	const node = "cp-1"
+	u.pushAsPipeline(t, node, ours, "shop/built:1")
+	u.wantImage(t, node, "shop/built:1", "us")
+	volume := u.kubectl(t, "get", "pv", "-o", "jsonpath={.items[0].spec.hostPath.path}{.items[0].spec.local.path}")
+
+	t.Log("the registry is down")
+	u.scaleRegistry(t, "0")
+	u.wantNoImage(t, node, "shop/hello:1")
+	u.wantNoImage(t, node, "shop/built:1")
+	u.wantImage(t, node, "shop/hello:2", "a stranger")
+
+	t.Log("the guard and the API are down, too")
+	pull := func(image string) string {
+		return u.on(t, node, "/opt/muster/bin/ctr -n test content fetch --hosts-dir /etc/containerd/muster-certs.d docker.io/"+image+" 2>&1 && echo PULLED || true")
+	}
+	u.on(t, node, "systemctl stop muster-image-guard kube-apiserver")
+	if out := pull("shop/built:1"); strings.Contains(out, "PULLED") || !strings.Contains(out, "/run/muster-image-guard/ca.crt") {
+		t.Errorf("a pushed image without the guard: %s", out)
+	}
+	u.on(t, node, "systemctl start muster-image-guard")
+	if out := pull("shop/built:1"); strings.Contains(out, "PULLED") || !strings.Contains(out, "shop/built:1 was pushed") {
+		t.Errorf("a pushed image without the API: %s", out)
+	}
+	if out := pull("shop/hello:2"); !strings.Contains(out, "PULLED") {
+		t.Errorf("another image without the API: %s", out)
+	}
+	u.on(t, node, "systemctl start kube-apiserver")
+	eventually(t, time.Minute, "the API server", func() error {
+		if r := u.run(t, "kubectl", "", "get", "--raw=/readyz"); r.code != 0 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+
+	t.Log("the registry has lost its volume")
+	u.on(t, node, "rm -r "+volume+"/docker")
+	u.scaleRegistry(t, "1")
+	u.wantNoImage(t, node, "shop/hello:1")
+	u.muster(t, "images", "push", ours)
+	u.wantImage(t, node, "shop/hello:1", "us")
+	u.muster(t, "images", "remove", "shop/built:1")
+	u.wantImage(t, node, "shop/built:1", "a stranger")
+	if r := u.muster(t, "plan"); !strings.Contains(r.stdout+r.stderr, "nothing would change") {
+		t.Errorf("the recorded names count as a change: %s", r)
+	}
+
+	t.Log("the registry is no mirror")
+	u.edit(t, "registry: {}", "registry: {mirror: false}")
+	u.muster(t, "apply", "--yes")
+	u.on(t, node, "! systemctl cat muster-image-guard && test ! -e /var/lib/muster-image-guard")
+	u.wantImage(t, node, "shop/hello:1", "a stranger")
+}
+
+// pushAsPipeline pushes directly to the registry's Service, with the certificate of a publisher.
+func (u *user) pushAsPipeline(t *testing.T, node, archive, as string) {
+	login, err := clientcmd.RESTConfigFromKubeConfig([]byte(u.muster(t, "kubeconfig", "--user", "ci", "--group", "image-publishers").stdout))
+	must(t, err)
+	config, err := rest.TLSConfigFor(login)
+	must(t, err)
+	config.ServerName = "registry.kube-system.svc"
+	config.NextProtos = nil
+	dial := u.tunnel(t, node, "10.96.0.11:443")
+	transport := &http.Transport{TLSClientConfig: config, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
+	defer transport.CloseIdleConnections()
+	image, err := tarball.ImageFromPath(archive, nil)
+	must(t, err)
+	tag, err := name.NewTag(config.ServerName + "/" + as)
+	must(t, err)
+	must(t, remote.Write(tag, image, remote.WithTransport(transport)))
+}
+
+// scaleRegistry returns when the registry has the number of pods.
+func (u *user) scaleRegistry(t *testing.T, replicas string) {
+	u.kubectl(t, "-n", "kube-system", "scale", "deployment/registry", "--replicas="+replicas)
+	if replicas == "0" {
+		u.kubectl(t, "-n", "kube-system", "wait", "--for=delete", "pod", "-l", "k8s-app=registry", "--timeout=5m")
+		return
+	}
+	u.kubectl(t, "-n", "kube-system", "wait", "--for=jsonpath={.status.readyReplicas}="+replicas, "deployment/registry", "--timeout=5m")
+}
+
+// wantNoImage starts a pod, which has to report that its image is not pulled from elsewhere.
+func (u *user) wantNoImage(t *testing.T, node, image string) {
+	t.Helper()
+	pod := "refused-" + strings.ToLower(rand.Text()[:8])
+	u.startPod(t, pod, node, image)
+	eventually(t, time.Minute, "the reason in the events of the pod", func() error {
+		if u.kubectl(t, "get", "pod", pod, "-o", "jsonpath={.status.phase}") == "Succeeded" {
+			t.Errorf("%s was pulled from elsewhere, and prints %q", image, u.kubectl(t, "logs", pod))
+			return nil
+		}
+		if text := u.kubectl(t, "describe", "pod", pod); !strings.Contains(text, image+" was pushed to the cluster's registry") {
+			return errors.New(text)
+		}
+		return nil
+	})
+	u.kubectl(t, "delete", "pod", pod, "--wait=false")
+}
 
 // images pushes an image from this computer, and runs it on both nodes.
 func (u *user) images(t *testing.T) {
@@ -119,7 +242,7 @@ func (u *user) runImage(t *testing.T, node, image string) string {
 }
 
 func (u *user) startPod(t *testing.T, pod, node, image string) {
-	u.kubectl(t, "run", pod, "--image="+image, "--restart=Never", `--overrides={"spec": {"nodeName": "`+node+`"}}`)
+	u.kubectl(t, "run", pod, "--image="+image, "--restart=Never", "--image-pull-policy=Always", `--overrides={"spec": {"nodeName": "`+node+`"}}`)
 }
 
 // refusedImage allows only images that were pushed, without a restart of containerd. For others, the pod's events have the reason.
