@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -99,7 +100,6 @@ func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 	if last := slices.IndexFunc(runs, stored.appliedBy); last >= 0 {
 		a.When, a.Operator = runs[last].Begun, runs[last].Operator
 	}
-	a.Outdated = own.outdated(runs)
 	var former inventory.Inventory
 	text, err := c.Pool.Run(ctx, on, "cat", templates.InventoryPath)
 	if err == nil {
@@ -108,10 +108,35 @@ func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 	if err == nil {
 		a.Removes, a.Deletes = s.removed(former, c.Inventory), fewerBackups(former.Backup, c.Inventory.Backup)
 	}
+	a.Outdated = own.outdated(runs) && (err != nil || own.files != stored.files || !c.followsCluster(s, former))
 	if err := errors.Join(err, unrecorded); err != nil {
 		a.Problem = fmt.Sprintf("read %s on %s: %v", templates.InventoryPath, on, err)
 	}
 	return a
+}
+
+// followsCluster reports whether the inventory differs from a former one only in what the cluster has already: its hosts
+// and its version of Kubernetes. The edit after a removal or a rollback often gives an earlier file, and reverts nothing.
+func (c *Cluster) followsCluster(s State, former inventory.Inventory) bool {
+	present, err := inventory.ParseStored(c.source()) // with paths as in former
+	if err != nil || s.Nodes == nil {
+		return false
+	}
+	running := query.Unlisted(inventory.Inventory{}, s.Nodes, s.Members)
+	listed := former.Indexed()
+	present.Hosts = slices.DeleteFunc(present.Hosts, func(h inventory.Host) bool {
+		_, had := listed.Host(h.Name)
+		return !had && slices.Contains(running, h.Name)
+	})
+	kept := present.Indexed()
+	former.Hosts = slices.DeleteFunc(slices.Clone(former.Hosts), func(h inventory.Host) bool {
+		_, has := kept.Host(h.Name)
+		return !has && !slices.Contains(running, h.Name)
+	})
+	if !s.Upgrades(c.Inventory) {
+		former.Kubernetes = present.Kubernetes
+	}
+	return bytes.Equal(former.YAML(), present.YAML())
 }
 
 // removed returns what a former inventory provides and the present one does not.

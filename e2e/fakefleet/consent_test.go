@@ -117,4 +117,12 @@ func TestAnInstalledHostThatTheFileLacksFailsApply(t *testing.T) {
 	if err := f.apply(nil); !strings.Contains(fmt.Sprint(err), "also has "+f.Machines[2].Name+",") {
 		t.Errorf("apply: %v", err)
 	}
+	f.must(f.Describe(fakefleet.Shape{ControlPlanes: 1, Workers: 2}))
+	f.must(f.apply(nil)) // the earlier file, which reverts nothing
+
+	f.reach(cluster.Remove{Hosts: []string{f.Machines[2].Name}})
+	f.must(f.Describe(fakefleet.Shape{ControlPlanes: 1, Workers: 1}))
+	f.must(f.apply(nil))
+	f.must(f.Describe(fakefleet.Shape{ControlPlanes: 1, Workers: 2}))
+	f.asks("outdated inventory") // which would install the removed host
 }

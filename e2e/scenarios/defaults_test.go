@@ -166,8 +166,7 @@ func (u *user) abandonedHost(t *testing.T) {
 	file := u.fileWith(t, without)
 	u.endsWith(t, 1, "status -f "+file, "the inventory does not have w-1")
 	u.endsWith(t, 1, "apply -f "+file, "the cluster also has w-1")
-	u.endsWith(t, 1, "apply", "outdated inventory", "not confirmed")
-	u.muster(t, "apply", "--yes")
+	u.muster(t, "apply")
 }
 
 func (u *user) leavesWithVolume(t *testing.T) {
