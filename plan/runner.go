@@ -110,13 +110,22 @@ type Error struct {
 	Cause             error
 	Evidence          []string
 	Remedy            string // what to do, if that is known
+	For               string // as of Task
 }
 
 func (e *Error) Error() string {
-	if e.Step == "" {
+	switch {
+	case e.Step == "":
 		return fmt.Sprintf("%s: %s: %v", e.Host, e.Phase, e.Cause)
+	case e.Phase == GatePhase:
+		return fmt.Sprintf("%s: %s: %s: %v", e.Host, e.Phase, e.Step, e.Cause)
 	}
-	return fmt.Sprintf("%s: %s: %s: %v", e.Host, e.Phase, e.Step, e.Cause)
+	about := e.Host
+	if e.For != "" && e.For != e.Host {
+		about = fmt.Sprintf("%s (through %s)", e.For, e.Host)
+	}
+	// The text of a step is the state that it wants, which would read as a fact.
+	return fmt.Sprintf(`%s: %s: failed at "%s": %v`, about, e.Phase, e.Step, e.Cause)
 }
 
 func (e *Error) Unwrap() error { return e.Cause }
@@ -206,7 +215,7 @@ func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 			s.wouldChange(e)
 		}
 		if e.State == step.Failed {
-			failed = &Error{Host: t.Host, Phase: t.Phase, Step: e.Text, Cause: errors.New(e.Cause), Evidence: e.Evidence, Remedy: e.Remedy}
+			failed = &Error{Host: t.Host, Phase: t.Phase, Step: e.Text, Cause: errors.New(e.Cause), Evidence: e.Evidence, Remedy: e.Remedy, For: t.For}
 		}
 		r.emit(Event{Kind: StepReported, Task: t, Step: e})
 	}
