@@ -20,7 +20,8 @@ import (
 
 // Dial connects to a host through its bastions and logs in. Its errors have types
 // of this package and name the machine that was not reached. Connections through
-// the same bastions share one connection to them.
+// the same bastions share one connection to them. A member of a pool never gets
+// Options.Sudo: no operator has chosen its machine.
 func Dial(ctx context.Context, host inventory.Host, o Options) (*Conn, error) {
 	o = o.withDefaults()
 	if IsLocal(host) {
@@ -29,6 +30,9 @@ func Dial(ctx context.Context, host inventory.Host, o Options) (*Conn, error) {
 	hops, err := route(ctx, host, o)
 	if err != nil {
 		return nil, err
+	}
+	if o.member = host.Pool != ""; o.member {
+		o.Sudo = nil
 	}
 	if debug := o.Debug; debug != nil {
 		o.Debug = func(line string) { debug(host.Name + ": " + line) }

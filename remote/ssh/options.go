@@ -46,6 +46,8 @@ type Options struct {
 	Debug func(line string)
 	// Dial opens the connection to a machine that has no bastion or ProxyCommand; nil connects over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	member bool // the host is the member of a pool
 }
 
 func (o Options) withDefaults() Options {

@@ -102,7 +102,7 @@ func (c *Conn) probeSudo(ctx context.Context) error {
 }
 
 func (c *Conn) sudoError(refusal Refusal, output string) *SudoError {
-	return &SudoError{User: c.target.user, Address: c.Address(), Refusal: refusal, Output: output}
+	return &SudoError{User: c.target.user, Address: c.Address(), Refusal: refusal, Output: output, member: c.options.member}
 }
 
 // Refusal is why sudo did not run a command as root.
@@ -170,6 +170,8 @@ type SudoError struct {
 	User, Address string
 	Refusal       Refusal
 	Output        string // the last line that sudo printed
+
+	member bool // the host is the member of a pool
 }
 
 func (e *SudoError) Error() string {
@@ -182,6 +184,9 @@ func (e *SudoError) remedy() string {
 	case NoSudo:
 		return "as root there install the package sudo and run " + rule
 	case WantsPassword:
+		if e.member {
+			return "members of pools never get the password: as root there run " + rule
+		}
 		return "enter it in a terminal, or pass it with --sudo-password-file or $MUSTER_SUDO_PASSWORD, or as root there run " + rule
 	case WrongPassword, PasswordNotTried:
 		return fmt.Sprintf("run the command again with the right one, which must be the same on all hosts "+

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
+	"github.com/muster-project/muster/remote/sshtest"
 )
 
 const password = `top 's3cret' %s ä`
@@ -92,6 +93,36 @@ func refusal(t *testing.T, c *ssh.Conn, want ssh.Refusal, texts ...string) {
 	mustContain(t, err.Error(), texts...)
 	if strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), "muster%") {
 		t.Errorf("the error has the password or the prompt: %v", err)
+	}
+}
+
+func TestMemberOfAPoolNeverGetsThePassword(t *testing.T) {
+	var offers atomic.Int32
+	f := newFixture(t, func(c *sshtest.Config) {
+		c.Exec = func(call sshtest.Call) int {
+			if strings.Contains(call.Line, "sudo -S") {
+				offers.Add(1)
+			}
+			fmt.Fprintln(call.Stderr, "sudo: a password is required")
+			return 1
+		}
+	})
+	o := f.options()
+	o.Sudo = given(t, password)
+	for pool, want := range map[string]int32{"": 1, "batch": 0} {
+		offers.Store(0)
+		host := f.host()
+		host.SSH.User = "ops"
+		host.Pool = pool
+		c, err := ssh.Dial(t.Context(), host, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = c.Run(t.Context(), remote.Cmd{Argv: []string{"true"}})
+		c.Close()
+		if offers.Load() != want || strings.Contains(fmt.Sprint(err), "members of pools never get the password") != (pool != "") {
+			t.Errorf("in pool %q, sudo was run %d times to read the password: %v", pool, offers.Load(), err)
+		}
 	}
 }
 
