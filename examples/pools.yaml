@@ -13,7 +13,7 @@ pools:
   subnet: 10.0.8.0/24
   driver: pools/libvirt.sh
   capacity: {cpu: 2, memory: 4Gi, disk: 40Gi}
-  ssh: {key: pool-key, firstContact: accept-new}
+  ssh: {key: pool-key, firstContact: accept-new} # libvirt.sh lists no host keys, so each machine has to show its user data
 - name: metal
   max: 2
   subnet: 10.0.9.0/28

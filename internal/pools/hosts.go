@@ -32,7 +32,7 @@ func LeftOutWarning(inv inventory.Inventory, node string) string {
 
 // Host returns a member as a host. Its roles and settings come from the inventory, never from the record.
 func (m Member) Host(cluster string, p inventory.Pool) (inventory.Host, error) {
-	if match := memberName.FindStringSubmatch(m.Name); match == nil || match[1] != p.Name {
+	if !m.belongsTo(p.Name) {
 		return inventory.Host{}, errors.New("invalid name")
 	}
 	if err := p.CheckAddresses(m.Machine.Addresses); err != nil {
@@ -40,6 +40,7 @@ func (m Member) Host(cluster string, p inventory.Pool) (inventory.Host, error) {
 	}
 	h := p.Template
 	h.Name, h.Address, h.SSH.HostKey = m.Name, m.Machine.Addresses[0], m.Machine.HostKey
+	h.SSH.FirstContact = inventory.Refuse // only the pool's leader makes a first contact, and records the key
 	if len(m.Machine.Addresses) > 1 {
 		h.Second = m.Machine.Addresses[1]
 	}

@@ -66,6 +66,16 @@ type Record struct {
 	// Replaced is when a member was last given up, and Failures how many in a row have never become ready.
 	Replaced time.Time `json:"replaced,omitzero"`
 	Failures int       `json:"failures,omitempty"`
+	// HostKeys are those of the borrowed machines that were members and are free now, by the machine's name.
+	HostKeys map[string]string `json:"hostKeys,omitempty"`
+}
+
+// RememberKey adds a machine to HostKeys.
+func (r *Record) RememberKey(m Machine) {
+	if r.HostKeys == nil {
+		r.HostKeys = map[string]string{}
+	}
+	r.HostKeys[m.Name] = m.HostKey
 }
 
 // Phase is where a member is in its life.
@@ -154,7 +164,7 @@ type configMap struct {
 	Data map[string]string `json:"data"`
 }
 
-// Decode reads the ConfigMap, in JSON.
+// Decode reads the ConfigMap, in JSON. It returns an error for a record that muster cannot have written.
 func Decode(text []byte) (Records, error) {
 	var object configMap
 	if err := json.Unmarshal(text, &object); err != nil {
@@ -173,7 +183,9 @@ func Decode(text []byte) (Records, error) {
 		case SizePrefix:
 			r.Size, err = strconv.Atoi(value)
 		case poolPrefix:
-			err = json.Unmarshal([]byte(value), &r)
+			if err = json.Unmarshal([]byte(value), &r); err == nil {
+				err = r.validate(name)
+			}
 		default:
 			continue
 		}

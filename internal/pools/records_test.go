@@ -72,3 +72,33 @@ func TestForgedRecordsAreNoHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidRecordsAreNotRead(t *testing.T) {
+	decode := func(change func(*Record, *Member)) error {
+		r := Record{Members: []Member{{Name: "batch-k3x9q2ab", Phase: Deleting, Machine: Machine{Name: "batch-k3x9q2ab"}}}}
+		change(&r, &r.Members[0])
+		text, err := Records{Pools: map[string]Record{"batch": r}}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = Decode(text)
+		return err
+	}
+	if err := decode(func(*Record, *Member) {}); err != nil {
+		t.Fatal(err)
+	}
+	for name, change := range map[string]func(*Record, *Member){
+		"an option as the name":         func(_ *Record, m *Member) { m.Name = "--all" },
+		"a path as the name":            func(_ *Record, m *Member) { m.Name = "../batch-k3x9q2ab" },
+		"a member of another pool":      func(_ *Record, m *Member) { m.Name = "metal-k3x9q2ab" },
+		"a pattern as the machine":      func(_ *Record, m *Member) { m.Machine.Name = "*" },
+		"an unknown phase":              func(_ *Record, m *Member) { m.Phase = "" },
+		"two lines as providerID":       func(_ *Record, m *Member) { m.Machine.ProviderID = "a\nb" },
+		"the same member twice":         func(r *Record, m *Member) { r.Members = append(r.Members, *m) },
+		"a negative number of failures": func(r *Record, _ *Member) { r.Failures = -1 },
+	} {
+		if err := decode(change); err == nil || !strings.Contains(err.Error(), "edit configmap muster-pools") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

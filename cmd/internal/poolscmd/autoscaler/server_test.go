@@ -114,12 +114,14 @@ func TestScaleUpFromZero(t *testing.T) {
 
 func TestScaleDown(t *testing.T) {
 	c, api := connect(t, theAutoscaler, pools.Records{Pools: map[string]pools.Record{"batch": {Size: 3, Members: []pools.Member{
-		{Name: "a", Phase: pools.Ready}, {Name: "b", Phase: pools.Ready, Machine: pools.Machine{ProviderID: "cloud://7"}}, {Name: "c", Phase: pools.Creating, Problem: "quota"},
+		{Name: "batch-0000000a", Phase: pools.Ready, Machine: pools.Machine{Name: "a"}},
+		{Name: "batch-0000000b", Phase: pools.Ready, Machine: pools.Machine{Name: "b", ProviderID: "cloud://7"}},
+		{Name: "batch-0000000c", Phase: pools.Creating, Machine: pools.Machine{Name: "c"}, Problem: "quota"},
 	}}}})
-	api.Add(kube.Volumes+"/data", "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{values: [b]}]}]}}}}")
+	api.Add(kube.Volumes+"/data", "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{values: [batch-0000000b]}]}]}}}}")
 	ctx := t.Context()
-	a, b := &autoscalertest.Node{Name: "a"}, &autoscalertest.Node{Name: "b"}
-	impostor := &autoscalertest.Node{Name: "w-1", ProviderID: "muster://demo/a"}
+	a, b := &autoscalertest.Node{Name: "batch-0000000a"}, &autoscalertest.Node{Name: "batch-0000000b"}
+	impostor := &autoscalertest.Node{Name: "w-1", ProviderID: "muster://demo/batch-0000000a"}
 	want := func(want string) {
 		t.Helper()
 		groups, err := c.Loop(ctx, a, b, impostor)
@@ -138,11 +140,11 @@ func TestScaleDown(t *testing.T) {
 	wantCode(t, c.Decrease(ctx, "batch", -2), codes.InvalidArgument)
 	wantCode(t, c.Delete(ctx, "batch", a, b), codes.FailedPrecondition)
 	wantCode(t, c.Delete(ctx, "batch", impostor), codes.NotFound)
-	want("3 [a b] muster://demo/a=1 cloud://7=1 muster://demo/c=2 CREATING_FAILED quota")
+	want("3 [batch-0000000a batch-0000000b] muster://demo/batch-0000000a=1 cloud://7=1 muster://demo/batch-0000000c=2 CREATING_FAILED quota")
 	for range 2 {
-		must(t, c.Delete(ctx, "batch", a, &autoscalertest.Node{Name: "muster://demo/c"}))
+		must(t, c.Delete(ctx, "batch", a, &autoscalertest.Node{Name: "muster://demo/batch-0000000c"}))
 	}
-	want("1 [a b] muster://demo/a=3 cloud://7=1 muster://demo/c=3")
+	want("1 [batch-0000000a batch-0000000b] muster://demo/batch-0000000a=3 cloud://7=1 muster://demo/batch-0000000c=3")
 }
 
 func TestPausedPoolsDoNotScale(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/sshkey"
@@ -30,12 +29,6 @@ type List struct {
 	// Borrowed is set if members get one of these machines, and give it back.
 	Borrowed bool `json:"-"`
 }
-
-// The limits of a machine's fields keep the records of all pools within one ConfigMap.
-var (
-	validName       = regexp.MustCompile(`^[\w.:-]{1,63}$`)
-	validProviderID = regexp.MustCompile(`^[\w.:/@=+()-]{0,200}$`)
-)
 
 const maxHostKey = 160 // bytes; enough for Ed25519, and ECDSA with P-256
 
@@ -63,13 +56,8 @@ func parse(text []byte) (List, error) {
 }
 
 func check(m *pools.Machine) (err error) {
-	switch {
-	case !validName.MatchString(m.Name):
-		return errors.New("invalid name")
-	case !validProviderID.MatchString(m.ProviderID):
-		return errors.New("invalid providerID")
-	case m.HostKey == "":
-		return nil
+	if err := m.Validate(); err != nil || m.HostKey == "" {
+		return err
 	}
 	if m.HostKey, err = sshkey.Normalize(m.HostKey); err != nil || len(m.HostKey) > maxHostKey {
 		return errors.New("hostKey is not a public Ed25519 or ECDSA P-256 key")

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -29,6 +31,16 @@ type Script struct {
 	Cluster, Pool string
 	// User and PublicKey are the login that a new machine has to accept.
 	User, PublicKey string
+	// Secret is the key from which Proof is derived. All control planes have the same.
+	Secret []byte
+}
+
+// Proof returns the comment of the public key that Create passes to the script for a member. Only the machine that
+// was created for that member has it in its authorized_keys.
+func (s Script) Proof(name string) string {
+	mac := hmac.New(sha256.New, s.Secret)
+	mac.Write([]byte(s.Cluster + "/" + name))
+	return fmt.Sprintf("muster-%x", mac.Sum(nil)[:16])
 }
 
 // List runs the command list.
@@ -55,6 +67,7 @@ users:
 
 // Create runs the command create, whose input is the user data for cloud-init.
 func (s Script) Create(ctx context.Context, name string) error {
+	s.PublicKey += " " + s.Proof(name)
 	_, err := s.run(ctx, ChangeTimeout, fmt.Sprintf(userData, name, cmp.Or(s.User, "root"), s.PublicKey), "create", name)
 	return err
 }

@@ -62,7 +62,7 @@ func TestCreateGetsUserData(t *testing.T) {
 			Keys []string `json:"ssh_authorized_keys"`
 		}
 	}
-	if err := yaml.Unmarshal(text, &data); err != nil || data.Users[0].Name != s.User || data.Users[0].Keys[0] != s.PublicKey {
+	if err := yaml.Unmarshal(text, &data); err != nil || data.Users[0].Name != s.User || data.Users[0].Keys[0] != s.PublicKey+" "+s.Proof("batch-1") {
 		t.Errorf("%s: %v", text, err)
 	}
 }

@@ -19,7 +19,6 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -64,10 +63,13 @@ var ErrYielded = errors.New("an operator is changing the cluster")
 // LoginError is the error of a member whose machine cannot be reached.
 type LoginError struct{ error }
 
-// loginError replaces the advice about a rejected key, which is meant for an operator's own key.
+// loginError replaces the advice about a rejected or a changed key, which is meant for an operator's own files.
 func loginError(err error) LoginError {
 	if rejected, ok := errors.AsType[*ssh.AuthError](err); ok {
 		err = fmt.Errorf("%s rejects the pool's key for user %s: add the public key to that user's authorized_keys, or set ssh.user in the pool", rejected.Address, rejected.User)
+	}
+	if changed, ok := errors.AsType[*ssh.HostKeyChangedError](err); ok {
+		err = fmt.Errorf("%s shows another host key than the recorded one: if the machine was reinstalled, set its hostKey in `machines` or in the driver's list", changed.Address)
 	}
 	return LoginError{err}
 }
@@ -156,6 +158,11 @@ func (in *Installer) open(records pools.Records, hosts []string) *session {
 	inv, invalid := records.Extend(in.Inventory, func(m pools.Member) bool { return m.Serves() || slices.Contains(hosts, m.Name) })
 	inv = inv.Indexed()
 	s := &session{in: in, hosts: hosts, failed: Failures{}, invalid: cmp.Or(invalid, errors.New("it has no record"))}
+	for _, h := range in.Inventory.Hosts {
+		if h.Name != in.Self {
+			s.fail(h.Name, errors.New("a host of the inventory has the same name"))
+		}
+	}
 	var allowed []netip.Addr
 	for _, name := range append([]string{in.Self}, hosts...) {
 		if h, ok := inv.Host(name); ok {
@@ -183,23 +190,6 @@ func (in *Installer) sshOptions(allowed ...netip.Addr) ssh.Options {
 		}
 		return dial(ctx, network, address)
 	}}
-}
-
-// HostKey returns the key that a member's machine presents. It does not log in.
-func (in *Installer) HostKey(ctx context.Context, p inventory.Pool, m pools.Member) (string, error) {
-	h, err := m.Host(in.Inventory.Cluster, p)
-	if err != nil {
-		return "", err
-	}
-	h.SSH.HostKey, h.SSH.FirstContact = "", inventory.Refuse
-	o := in.sshOptions(h.Address)
-	o.Timeout = 5 * time.Second
-	_, err = ssh.Dial(ctx, h, o) // it always fails, because no key is known
-	if unknown, is := errors.AsType[*ssh.HostKeyUnknownError](err); is {
-		_, key, _ := strings.Cut(strings.TrimSpace(unknown.Line), " ")
-		return key, nil
-	}
-	return "", loginError(err)
 }
 
 // plan returns the tasks for a goal that are on this host or on the members. The other hosts count as not

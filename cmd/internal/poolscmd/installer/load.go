@@ -113,7 +113,7 @@ func (in *Installer) unpack(r revision.Revision, secrets revision.Secrets) (err 
 			in.Drivers[p.Name] = driver.Spares(p.Machines)
 			continue
 		}
-		in.Drivers[p.Name] = driver.Script{Path: in.path(pools.DriverPath(p.Name)), Cluster: in.Inventory.Cluster, Pool: p.Name, User: login.User, PublicKey: public}
+		in.Drivers[p.Name] = driver.Script{Path: in.path(pools.DriverPath(p.Name)), Cluster: in.Inventory.Cluster, Pool: p.Name, User: login.User, PublicKey: public, Secret: key}
 	}
 	return nil
 }

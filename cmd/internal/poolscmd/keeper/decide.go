@@ -35,9 +35,11 @@ type view struct {
 	now     time.Time
 	nodes   map[string]store.Node
 	volumes map[string]string // by node
-	revoked map[string]bool
-	list    driver.List
-	noList  error
+	// podLosses has, by node, a pod that would stop a drain. Only nodes that cannot be drained are read.
+	podLosses map[string]string
+	revoked   map[string]bool
+	list      driver.List
+	noList    error
 	// unadmitted has why the nodes of ready members may still have the startup taint.
 	unadmitted map[string]string
 }
@@ -51,6 +53,10 @@ func (v view) decide(r *pools.Record) (trusted bool) {
 		r.Problem = brief(err.Error()) + "; no machine is created or deleted"
 		return false
 	}
+	maps.DeleteFunc(r.HostKeys, func(name, _ string) bool {
+		_, listed := v.machine(name)
+		return !listed
+	})
 	v.followMachines(r)
 	if r.Problem = outage; outage == "" {
 		v.replace(r)
@@ -64,13 +70,14 @@ func (v view) decide(r *pools.Record) (trusted bool) {
 func (v view) followNodes(r *pools.Record) {
 	for i := range r.Members {
 		m := &r.Members[i]
-		node, registered := v.nodes[m.Name]
+		node := v.nodes[m.Name]
 		switch {
-		case m.Phase == pools.Deleting && !m.Revoked && node.TakesPods(): // it has returned before its machine could be deleted
+		case m.Phase == pools.Deleting && node.TakesPods(): // it has returned before its machine could be deleted
 			m.Enter(pools.Leaving, v.now)
 			m.Silent = time.Time{}
+			m.Revoked = false
 		case !m.Serves():
-		case v.revoked[m.Name] && !registered:
+		case v.removed(*m):
 			m.Enter(pools.Deleting, v.now)
 		case node.Ready():
 			m.Silent = time.Time{}
@@ -139,7 +146,8 @@ func (v view) followMachines(r *pools.Record) {
 			}
 			continue
 		}
-		machine.HostKey = cmp.Or(machine.HostKey, m.Machine.HostKey)
+		machine.HostKey = cmp.Or(machine.HostKey, m.Machine.HostKey, r.HostKeys[machine.Name])
+		delete(r.HostKeys, machine.Name)
 		if m.Phase == pools.Creating {
 			m.Enter(pools.Joining, v.now)
 		} else {
@@ -167,7 +175,7 @@ func (v view) replace(r *pools.Record) {
 			continue
 		}
 		if reason := v.protection(*m); reason != "" {
-			m.Problem = brief("it is not replaced, because " + reason)
+			m.Problem = brief(keptProblem(*m, reason))
 			continue
 		}
 		if v.now.Sub(r.Replaced) < replaceEvery<<min(r.Failures, maxDoublings) {
@@ -193,19 +201,9 @@ func (v view) overdue(m pools.Member, outage time.Time) bool {
 	return !m.Silent.IsZero() && min(v.now.Sub(m.Silent), v.now.Sub(outage)) >= v.pool.ReplaceAfter
 }
 
-// protection returns why a member must not be given up, or "".
-func (v view) protection(m pools.Member) string {
-	switch node := v.nodes[m.Name]; {
-	case v.volumes[m.Name] != "":
-		return "it has the local volume " + v.volumes[m.Name]
-	case !v.listed(m):
-		return ""
-	case m.Phase == pools.Ready && node.Spec.Unschedulable:
-		return "it is cordoned, as for maintenance"
-	case m.Borrowed() && len(node.Status.VolumesAttached) > 0:
-		return "it may still write to attached volumes, and muster cannot turn it off"
-	}
-	return ""
+// counts reports whether a member counts toward the size of its pool. One that is dead and protected gets a substitute.
+func (v view) counts(m pools.Member, outage time.Time) bool {
+	return m.Wanted() && (!m.Serves() || !v.overdue(m, outage) || v.protection(m) == "")
 }
 
 // resize adds or dismisses members until the pool has its size.
@@ -216,7 +214,7 @@ func (v view) resize(r *pools.Record) {
 			free = append(free, machine.Name)
 		}
 	}
-	wanted := len(r.Where(pools.Member.Wanted))
+	wanted := len(r.Where(func(m pools.Member) bool { return v.counts(m, r.Outage) }))
 	if r.External = v.list.External; r.External {
 		r.Size = wanted + len(free)
 	}
@@ -253,8 +251,7 @@ func (v view) shrink(r *pools.Record, surplus int) {
 		pools.Member.Wanted,
 	} {
 		for i, m := range slices.Backward(r.Members) {
-			kept := v.volumes[m.Name] != "" || !m.Silent.IsZero() && v.protection(m) != ""
-			if surplus > 0 && m.Wanted() && first(m) && !kept {
+			if surplus > 0 && m.Wanted() && first(m) && v.kept(m) == "" {
 				r.Members[i].Dismiss(v.now)
 				surplus--
 			}

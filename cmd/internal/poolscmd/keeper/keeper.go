@@ -120,16 +120,7 @@ func (p *pass) observe(ctx context.Context) (err error) {
 		p.noList = fmt.Errorf("on %s: %w", p.Installer.Self, err)
 	}
 	p.pool, p.now = p.Pool, p.clock()
-	if p.nodes, err = p.Store.Nodes(ctx); err != nil {
-		return err
-	}
-	if p.volumes, err = p.Store.LocalVolumes(ctx); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(p.record().Members, func(m pools.Member) bool { return m.Serves() && p.nodes[m.Name].Metadata.Name == "" }) {
-		p.revoked, err = p.Store.Revoked(ctx)
-	}
-	return err
+	return p.observeNodes(ctx)
 }
 
 // update changes the record, and logs the members whose phase has changed.

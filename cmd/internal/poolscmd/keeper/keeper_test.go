@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -24,13 +23,11 @@ import (
 	"github.com/muster-project/muster/cmd/internal/poolscmd/driver"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/internal/sshkey"
 	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/phases"
 )
 
 func TestMembersAreOrdinaryWorkers(t *testing.T) {
@@ -173,8 +170,7 @@ func TestBudgetsAndVolumesKeepAMember(t *testing.T) {
 		t.Fatalf("%d machines, and the annotations %v: %v", len(w.running), has, err)
 	}
 	for _, path := range []string{volume, budget} {
-		_, err := w.store.API.Call(t.Context(), phases.Cluster{}.AsAdmin(), host.Call{Method: http.MethodDelete, Path: path})
-		must(t, err)
+		w.delete(path)
 	}
 	w.scale(0)
 	w.wantSettled(0)

@@ -80,6 +80,9 @@ func (p *pass) confirm(ctx context.Context, batch []pools.Member, failed install
 func (p *pass) join(ctx context.Context) error {
 	batch := p.due(pools.Joining, pools.Member.Wanted)
 	failed := each(batch, func(m *pools.Member) (err error) {
+		if listed, _ := p.machine(m.Machine.Name); !slices.Equal(listed.Addresses, m.Machine.Addresses) {
+			return errors.New("the driver does not list its machine with the recorded address")
+		}
 		m.Machine.HostKey, err = p.Installer.HostKey(ctx, p.Pool, *m)
 		return err
 	})
@@ -103,11 +106,10 @@ func (p *pass) join(ctx context.Context) error {
 func (p *pass) admit(ctx context.Context) (outdated bool) {
 	p.unadmitted = map[string]string{}
 	for _, m := range p.record().In(pools.Ready) {
-		node := p.nodes[m.Name]
-		if !node.Ready() {
+		if !p.registered(m) {
 			continue
 		}
-		if err := p.Store.Admit(ctx, node, p.volumes[m.Name]); host.IsConflict(err) {
+		if err := p.Store.Admit(ctx, p.nodes[m.Name], p.kept(m)); host.IsConflict(err) {
 			outdated = true
 		} else if err != nil {
 			p.unadmitted[m.Name] = brief("update its Node: " + err.Error())
@@ -130,16 +132,24 @@ func (p *pass) drain(ctx context.Context) error {
 		m.Enter(pools.Deleting, p.clock())
 		revoke(r, m)
 		if m.Borrowed() {
-			m.Phase = finished
+			finish(r, m)
 		}
 	})
 }
 
-// destroy deletes machines. Their nodes follow, so that no volume is detached from a machine that may still run.
+// destroy deletes the machines that the driver lists. Their nodes follow, so that no volume is detached from a machine that may still run.
 func (p *pass) destroy(ctx context.Context) error {
 	batch := p.due(pools.Deleting, func(m pools.Member) bool { return !m.Borrowed() && !p.mayAppear(m) })
-	batch = batch[:min(len(batch), callsAtOnce)]
-	failed := each(batch, func(m *pools.Member) error { return p.Driver.Delete(ctx, m.Name) })
+	batch, err := p.unprotected(ctx, batch[:min(len(batch), callsAtOnce)])
+	if err != nil {
+		return err
+	}
+	failed := each(batch, func(m *pools.Member) error {
+		if !p.listed(*m) {
+			return nil
+		}
+		return p.Driver.Delete(ctx, m.Name)
+	})
 	p.confirm(ctx, batch, failed, false)
 	maps.Copy(failed, p.Installer.Revoke(ctx, p.records, withCertificates(succeeded(batch, failed))))
 	return p.settle(ctx, batch, failed, finish)
@@ -153,7 +163,10 @@ func (v view) mayAppear(m pools.Member) bool {
 // giveBack resets borrowed machines. One that does not answer loses its node, and keeps its record, so that
 // no other member gets it before it is reset.
 func (p *pass) giveBack(ctx context.Context) error {
-	batch := p.due(pools.Deleting, pools.Member.Borrowed)
+	batch, err := p.unprotected(ctx, p.due(pools.Deleting, pools.Member.Borrowed))
+	if err != nil {
+		return err
+	}
 	used := slices.DeleteFunc(slices.Clone(batch), func(m pools.Member) bool { return !p.listed(m) || !contacted(m) })
 	failed := p.Installer.Reset(ctx, p.records, used)
 	lost := slices.DeleteFunc(withCertificates(batch), func(m pools.Member) bool { return p.listed(m) && failed[m.Name] == nil })
@@ -175,8 +188,12 @@ func revoke(r *pools.Record, m *pools.Member) {
 	m.Revoked = true
 }
 
+// finish ends the record of a member, and keeps the host key of a machine that may be used again.
 func finish(r *pools.Record, m *pools.Member) {
 	revoke(r, m)
+	if m.Borrowed() && contacted(*m) {
+		r.RememberKey(m.Machine)
+	}
 	m.Phase = finished
 }
 

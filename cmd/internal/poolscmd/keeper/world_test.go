@@ -47,6 +47,8 @@ type world struct {
 	unused  []*fakefleet.Machine
 	running map[string]*fakefleet.Machine // by name
 	dead    map[string]bool
+	// hidden are the machines that exist, and that the driver does not list.
+	hidden  map[string]bool
 	created map[string]int
 	// list replaces the driver's answer, unless it is nil.
 	list func() (driver.List, error)
@@ -69,7 +71,7 @@ func newWorld(t testing.TB, controlPlanes, machines int, keys string) *world {
 	t.Cleanup(func() { must(t, f.Close()) })
 	w := &world{
 		Fleet: f, t: t, store: store.Store{API: f.Machines[0].API()}, unused: f.Machines[controlPlanes+1:],
-		running: map[string]*fakefleet.Machine{}, dead: map[string]bool{}, created: map[string]int{},
+		running: map[string]*fakefleet.Machine{}, dead: map[string]bool{}, hidden: map[string]bool{}, created: map[string]int{},
 	}
 	f.At = func(context.Context, fakefleet.Point) { w.happen() }
 	must(t, os.Link(f.KeyPath(), dir+"/pool-key"))
@@ -172,6 +174,11 @@ func (w *world) patch(path, patch string) {
 	must(w.t, err)
 }
 
+func (w *world) delete(path string) {
+	_, err := w.store.API.Call(w.t.Context(), phases.Cluster{}.AsAdmin(), host.Call{Method: http.MethodDelete, Path: path})
+	must(w.t, err)
+}
+
 func (w *world) kill(member string) {
 	w.dead[member] = true
 	w.running[member].PowerOff()
@@ -184,7 +191,9 @@ func (w *world) List(context.Context) (list driver.List, _ error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, m := range w.running {
-		list.Machines = append(list.Machines, pools.Machine{Name: name, Addresses: []netip.Addr{m.Address}, HostKey: m.HostKey()})
+		if !w.hidden[name] {
+			list.Machines = append(list.Machines, pools.Machine{Name: name, Addresses: []netip.Addr{m.Address}, HostKey: m.HostKey()})
+		}
 	}
 	return list, nil
 }

@@ -47,6 +47,11 @@ func (n Node) Ready() bool { return slices.Contains(n.Status.Conditions, Conditi
 // TakesPods reports whether the node is Ready, and has lost its startup taint.
 func (n Node) TakesPods() bool { return n.Ready() && !slices.ContainsFunc(n.Spec.Taints, isStartup) }
 
+// Cordoned reports whether the node is cordoned, other than by muster for a drain.
+func (n Node) Cordoned() bool {
+	return n.Spec.Unschedulable && n.Metadata.Annotations[step.CordonNote] != step.CordonTemporary
+}
+
 func isStartup(t Taint) bool { return t.Key == pools.StartupTaint }
 
 // Nodes returns all nodes, by name.
@@ -106,13 +111,14 @@ func (s Store) Revoked(ctx context.Context) (map[string]bool, error) {
 const (
 	// noScaleDown keeps cluster-autoscaler from draining a node.
 	noScaleDown = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
-	// volumeNote shows that muster has set noScaleDown, and for which volume.
+	// keptNote shows that muster has set noScaleDown, and why. Earlier releases have written volumeNote instead.
+	keptNote   = "muster/kept"
 	volumeNote = "muster/local-volume"
 )
 
-// Admit removes the startup taint from the node of a ready member, and protects the node from cluster-autoscaler while it has
-// a local volume. It fails if the node has changed since it was read.
-func (s Store) Admit(ctx context.Context, n Node, volume string) error {
+// Admit removes the startup taint from the node of a ready member, and protects the node from cluster-autoscaler while there
+// is a reason to keep it. It fails if the node has changed since it was read.
+func (s Store) Admit(ctx context.Context, n Node, reason string) error {
 	var patch struct {
 		Metadata struct {
 			ResourceVersion string             `json:"resourceVersion"`
@@ -125,10 +131,10 @@ func (s Store) Admit(ctx context.Context, n Node, volume string) error {
 	patch.Metadata.ResourceVersion = n.Metadata.ResourceVersion
 	patch.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), isStartup)
 	switch has := n.Metadata.Annotations; {
-	case volume != "" && has[noScaleDown] == "":
-		patch.Metadata.Annotations = map[string]*string{noScaleDown: new("true"), volumeNote: &volume}
-	case volume == "" && has[volumeNote] != "":
-		patch.Metadata.Annotations = map[string]*string{noScaleDown: nil, volumeNote: nil}
+	case reason != "" && has[noScaleDown] == "":
+		patch.Metadata.Annotations = map[string]*string{noScaleDown: new("true"), keptNote: &reason}
+	case reason == "" && has[keptNote]+has[volumeNote] != "":
+		patch.Metadata.Annotations = map[string]*string{noScaleDown: nil, keptNote: nil, volumeNote: nil}
 	case len(patch.Spec.Taints) == len(n.Spec.Taints):
 		return nil
 	}
