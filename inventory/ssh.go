@@ -53,12 +53,13 @@ func (r *reader) sshAt(v value, scope sshScope, hops int) sshText {
 		}
 	}
 	r.mapping(v, map[string]func(value){
-		"host":    one(&s.Host, r.sshHost),
-		"hostKey": one(&s.HostKey, r.hostKey),
-		"port":    func(v value) { s.Port = r.port(v) },
-		"user":    func(v value) { s.User = r.user(v) },
-		"key":     func(v value) { s.Keys = r.paths(v, s.Keys) },
-		"keys":    func(v value) { s.Keys = r.paths(v, s.Keys) },
+		"host":      one(&s.Host, r.sshHost),
+		"hostKey":   one(&s.HostKey, r.hostKey),
+		"machineID": one(&s.MachineID, r.machineID),
+		"port":      func(v value) { s.Port = r.port(v) },
+		"user":      func(v value) { s.User = r.user(v) },
+		"key":       func(v value) { s.Keys = r.paths(v, s.Keys) },
+		"keys":      func(v value) { s.Keys = r.paths(v, s.Keys) },
 		"agent": func(v value) {
 			if b, ok := r.boolean(v); ok {
 				s.agent = &b
@@ -153,6 +154,16 @@ func validSSHHost(s string) bool {
 		return a.IsValid()
 	}
 	return len(s) <= 253 && len(content.IsDNS1123Subdomain(strings.ToLower(strings.ReplaceAll(s, "_", "-")))) == 0
+}
+
+// machineID reads the content of /etc/machine-id; see machine-id(5).
+func (r *reader) machineID(v value) string {
+	s := r.text(v)
+	if s != "" && (len(s) != 32 || strings.Trim(s, "0123456789abcdef") != "") {
+		r.fault(v.path, "copy the line of /etc/machine-id on that host", "%q is not a machine ID", s)
+		return ""
+	}
+	return s
 }
 
 func (r *reader) user(v value) string {

@@ -223,7 +223,8 @@ type SSH struct {
 	FirstContact string   // Refuse or AcceptNew
 	Bastion      *SSH     // the hop before this one; its own Bastion is the hop before that
 	Direct       bool     // "bastion: none": no hop before, whatever ~/.ssh/config says
-	Local        bool     // no SSH is used if this computer has the host's address
+	Local        bool     // no SSH is used if this computer is the host
+	MachineID    string   // content of /etc/machine-id, by which Local recognizes the host
 }
 
 // WithRole returns the hosts that have the role, sorted by name.

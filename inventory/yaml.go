@@ -166,6 +166,7 @@ type normalSSH struct {
 	FirstContact string   `yaml:"firstContact"`
 	Bastion      any      `yaml:"bastion,omitempty"` // *normalSSH or none
 	Local        bool     `yaml:"local,omitempty"`
+	MachineID    string   `yaml:"machineID,omitempty"`
 }
 
 // YAML returns the inventory in normal form: defaults written out, hosts sorted
@@ -248,7 +249,7 @@ func texts[T fmt.Stringer](values []T) []string {
 func normal(s *SSH) *normalSSH {
 	n := &normalSSH{
 		Host: s.Host, Port: s.Port, User: s.User, Keys: s.Keys, Agent: s.Agent,
-		KnownHosts: s.KnownHosts, HostKey: s.HostKey, FirstContact: s.FirstContact, Local: s.Local,
+		KnownHosts: s.KnownHosts, HostKey: s.HostKey, FirstContact: s.FirstContact, Local: s.Local, MachineID: s.MachineID,
 	}
 	switch {
 	case s.Bastion != nil:

@@ -49,6 +49,7 @@ type SSH struct {
 
 	KnownHosts string `yaml:"knownHosts,omitempty"`
 	Local      bool   `yaml:"local,omitempty"`
+	MachineID  string `yaml:"machineID,omitempty"`
 }
 
 // Addresses are one address of each IP family.

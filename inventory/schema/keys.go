@@ -292,6 +292,7 @@ func hostSections() map[string][]Key {
 			{"agent", one(Boolean), "true", "use the keys of the SSH agent"},
 			{"knownHosts", some(Text), "~/.ssh/known_hosts", "known_hosts files against which host keys are verified"},
 			{"local", one(Boolean), "false", "skip SSH when muster runs on this host itself; only in a host's entry"},
+			{"machineID", one(Text), "", "content of the host's /etc/machine-id, by which local recognizes it; only in a host's entry"},
 			{"hostKey", one(Text), "", "the host's public SSH key, which is used instead of knownHosts; only in a host's entry"},
 			{"firstContact", word(inventory.Refuse, inventory.AcceptNew), inventory.Refuse, "whether to refuse or accept an unknown host key"},
 			{"bastion", either(one(Text), section("ssh")), "", "jump host: user@host:port, or a mapping with the keys of ssh; none connects directly"},

@@ -31,6 +31,9 @@ func Dial(ctx context.Context, host inventory.Host, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := refuseNamesake(host, hops); err != nil {
+		return nil, err
+	}
 	if o.member = host.Pool != ""; o.member {
 		o.Sudo = nil
 	}

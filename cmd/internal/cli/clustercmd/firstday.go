@@ -81,6 +81,8 @@ func (o *initOptions) localInventory(ctx context.Context, s console.Streams) err
 	}
 	switch inv, err := inventoryfile.Read(o.File); {
 	case errors.Is(err, fs.ErrNotExist):
+	case err == nil && slices.ContainsFunc(inv.Hosts, lacksMachineID):
+		return o.addMachineID(s)
 	case err == nil && !slices.ContainsFunc(inv.Hosts, ssh.IsLocal):
 		return fmt.Errorf("%s describes other machines: run `muster init` for those, or name a new file with --file", o.File)
 	default:
@@ -94,8 +96,26 @@ func (o *initOptions) localInventory(ctx context.Context, s console.Streams) err
 	return atomicfile.Write(o.File, 0o644, text)
 }
 
+func lacksMachineID(h inventory.Host) bool { return ssh.MayBeLocal(h) && h.SSH.MachineID == "" }
+
+// addMachineID completes the entry that earlier releases have written: --local shows that this machine is meant. In another
+// form the file stays as it is, and the first connection reports what to write.
+func (o *initOptions) addMachineID(s console.Streams) error {
+	const written = "{local: true}"
+	text, err := os.ReadFile(o.File)
+	if err != nil || bytes.Count(text, []byte(written)) != 1 {
+		return err
+	}
+	s.Notef("adding the ID of this machine to %s", o.File)
+	return inventoryfile.Replace(o.File, bytes.Replace(text, []byte(written), fmt.Appendf(nil, "{local: true, machineID: %q}", ssh.MachineID()), 1))
+}
+
 func describeThisMachine(ctx context.Context) ([]byte, error) {
-	conn, err := ssh.Dial(ctx, inventory.Host{Address: netip.MustParseAddr("127.0.0.1"), SSH: inventory.SSH{Local: true}}, ssh.Options{})
+	id := ssh.MachineID()
+	if id == "" {
+		return nil, errors.New("this machine has no ID in /etc/machine-id: run `systemd-machine-id-setup`")
+	}
+	conn, err := ssh.Dial(ctx, inventory.Host{Address: netip.MustParseAddr("127.0.0.1"), SSH: inventory.SSH{Local: true, MachineID: id}}, ssh.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +131,6 @@ func describeThisMachine(ctx context.Context) ([]byte, error) {
 	if len(d.Hosts[0].Address) == 0 {
 		return nil, errors.New("`ip address` shows no address but loopback: connect this machine to a network, and install iproute2")
 	}
-	d.Hosts[0].SSH = draft.SSH{Local: true}
+	d.Hosts[0].SSH = draft.SSH{Local: true, MachineID: id}
 	return d.Text(), nil
 }
