@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,11 +49,16 @@ func (c *Cluster) Support(ctx context.Context, hosts []string) (*support.Archive
 		a.Lacks(fmt.Sprintf("logs and configuration of %d other hosts: name a host to include it", others))
 	}
 	var all sync.WaitGroup
-	all.Go(func() { c.supportAPI(ctx, a) })
+	origins := sync.OnceValue(func() *support.Origins { return c.supportAPI(ctx, a) })
+	all.Go(func() { origins() })
 	all.Go(func() { c.supportFacts(ctx, a) })
 	for _, name := range hosts {
 		if h, ok := c.Inventory.Host(name); ok {
-			all.Go(func() { supportHost(ctx, a, c.Pool, c.Inventory, h) })
+			all.Go(func() {
+				if supportHost(ctx, a, c.Pool, name, hostFiles(c.Inventory, h)...) {
+					supportHost(ctx, a, c.Pool, name, podLogs(origins(), name)...)
+				}
+			})
 		}
 	}
 	all.Wait()
@@ -95,48 +101,77 @@ func (c *Cluster) supportFacts(ctx context.Context, a *support.Archive) {
 	}
 }
 
-// supportAPI reads objects and events.
-func (c *Cluster) supportAPI(ctx context.Context, a *support.Archive) {
-	from := c.API(ctx)
-	read := func(name, about, path string) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, fileTime, fmt.Errorf("no answer within %s", fileTime))
-		defer cancel()
-		content, err := from.Get(ctx, path)
-		if err == nil || name != "version" {
-			a.Add("api/"+name+".json", about, content, err)
-		}
-		return err
-	}
-	if err := read("version", "the version of the API server", "/version"); err != nil {
-		a.Lacks(fmt.Sprintf("everything from the API server, events and objects included: %v", err))
-		return
-	}
-	for _, o := range [][2]string{
-		{"nodes", kube.Nodes}, {"events", kube.Events}, {"namespaces", kube.Namespaces}, {"persistentvolumes", kube.Volumes},
-		{"kube-system/pods", kube.In(kube.Pods, kube.System)}, {"kube-system/services", kube.In(kube.Services, kube.System)}, {"kube-system/configmaps", kube.In(kube.ConfigMaps, kube.System)},
-		{"kube-system/deployments", kube.In(kube.Deployments, kube.System)}, {"kube-system/daemonsets", kube.In(kube.DaemonSets, kube.System)},
-		{"kube-system/endpointslices", kube.In(kube.EndpointSlices, kube.System)}, {"kube-system/leases", kube.In(kube.Leases, kube.System)},
-		{"apiservices", kube.APIServices},
-		{"validating-webhooks", kube.ValidatingWebhooks},
-		{"mutating-webhooks", kube.MutatingWebhooks},
-	} {
-		_ = read(o[0], "objects of the API: "+o[0], o[1]+"?limit=2000") // the archive has the error
-	}
+// supportLists are the objects of the archive, in the order that support.Origins needs.
+var supportLists = []struct{ name, kind, path string }{
+	{"nodes", "Node", kube.Nodes},
+	{"namespaces", "Namespace", kube.Namespaces},
+	{"persistentvolumes", "PersistentVolume", kube.Volumes},
+	{"kube-system/deployments", "Deployment", kube.In(kube.Deployments, kube.System)},
+	{"kube-system/daemonsets", "DaemonSet", kube.In(kube.DaemonSets, kube.System)},
+	{"kube-system/pods", "Pod", kube.In(kube.Pods, kube.System)},
+	{"kube-system/services", "Service", kube.In(kube.Services, kube.System)},
+	{"kube-system/configmaps", "ConfigMap", kube.In(kube.ConfigMaps, kube.System)},
+	{"kube-system/endpointslices", "EndpointSlice", kube.In(kube.EndpointSlices, kube.System)},
+	{"kube-system/leases", "Lease", kube.In(kube.Leases, kube.System)},
+	{"apiservices", "APIService", kube.APIServices},
+	{"validating-webhooks", "ValidatingWebhookConfiguration", kube.ValidatingWebhooks},
+	{"mutating-webhooks", "MutatingWebhookConfiguration", kube.MutatingWebhooks},
+	{"events", "Event", kube.Events},
 }
 
-// supportHost reads files of a host, of which no program of muster is needed.
-func supportHost(ctx context.Context, a *support.Archive, hosts Runner, inv inventory.Inventory, h inventory.Host) {
-	for _, f := range hostFiles(inv, h) {
+// supportAPI reads objects and events. It returns which of them are muster's own, or nil if that is not known.
+func (c *Cluster) supportAPI(ctx context.Context, a *support.Archive) *support.Origins {
+	from := c.API(ctx)
+	read := func(path string) ([]byte, error) {
+		ctx, cancel := context.WithTimeoutCause(ctx, fileTime, fmt.Errorf("no answer within %s", fileTime))
+		defer cancel()
+		return from.Get(ctx, path)
+	}
+	running, unanswered := read("/version")
+	origins, err := support.NewOrigins(c.Inventory)
+	if err := cmp.Or(unanswered, err); err != nil {
+		a.Lacks(fmt.Sprintf("everything from the API server, events and objects included, and the logs of pods: %v", err))
+		return nil
+	}
+	a.Add("api/version.json", "the version of the API server", running, nil)
+	for _, list := range supportLists {
+		var reduced []byte
+		content, err := read(list.path + "?limit=2000")
+		if err == nil {
+			reduced, err = origins.Reduce(list.kind, content)
+		}
+		a.Add("api/"+list.name+".json", "objects of the API: "+list.name, reduced, err)
+	}
+	return origins
+}
+
+// supportHost reads files of a host, of which no program of muster is needed. It reports whether the host has answered.
+func supportHost(ctx context.Context, a *support.Archive, hosts Runner, name string, files ...hostFile) bool {
+	for _, f := range files {
 		limited, cancel := context.WithTimeoutCause(ctx, fileTime, fmt.Errorf("no answer within %s", fileTime))
-		content, err := hosts.Run(limited, h.Name, "sh", "-c", fmt.Sprintf("{ %s\n} 2>&1 | tail -c %d", f.script, longestFile))
+		content, err := hosts.Run(limited, name, "sh", "-c", fmt.Sprintf("{ %s\n} 2>&1 | tail -c %d", f.script, longestFile))
 		cancel()
 		var exit *remote.ExitError
 		if err != nil && !errors.As(err, &exit) {
-			a.Lacks(fmt.Sprintf("logs and configuration of host %s: %v", h.Name, err))
-			return
+			a.Lacks(fmt.Sprintf("logs and configuration of host %s: %v", name, err))
+			return false
 		}
-		a.Add("hosts/"+h.Name+"/"+f.name, f.about, content, err)
+		a.Add("hosts/"+name+"/"+f.name, f.about, content, err)
 	}
+	return true
+}
+
+// podLogs returns the logs of muster's own pods on a node. Those of other pods have whatever their programs print.
+func podLogs(origins *support.Origins, node string) []hostFile {
+	if origins == nil || len(origins.Pods(node)) == 0 {
+		return nil
+	}
+	pods, err := remote.Quote(origins.Pods(node))
+	if err != nil { // the API server accepts no such name
+		return nil
+	}
+	script := `for pod in ` + pods + `; do tail -v -n 300 /var/log/pods/kube-system_"$pod"_*/*/*.log; done`
+	return []hostFile{{"pods.txt", "the last lines of each container of muster's add-ons", script}}
 }
 
 // hostFile is the output of a shell script.
@@ -144,7 +179,7 @@ type hostFile struct{ name, about, script string }
 
 func hostFiles(inv inventory.Inventory, h inventory.Host) []hostFile {
 	units := services.Units(services.On(inv, h))
-	files := []hostFile{
+	return []hostFile{
 		{"system.txt", "system, memory, disks, processes and units", commands("date -u", "uname -a", "cat /etc/os-release", "uptime", "free -m", "df -h", "df -i",
 			"systemctl --failed --no-pager", "systemctl status --no-pager --lines=0 "+strings.Join(units, " "), "ps -eo pid,user,rss,pcpu,etime,comm --sort=-rss")},
 		{"journal.txt", "the last 10000 lines that muster's units have logged", "journalctl --no-pager -o short-iso -n 10000 -u " + strings.Join(units, " -u ")},
@@ -153,10 +188,6 @@ func hostFiles(inv inventory.Inventory, h inventory.Host) []hostFile {
 		{"network.txt", "addresses, routes, open ports, nftables and IPVS", commands("ip -d -s link", "ip address", "ip rule", "ip -6 rule", "ip route show table all",
 			"ip -6 route show table all", "ip neighbour", "ss -ltnup", "cat /proc/net/ip_vs", "cat /run/muster/reconciler.json", "nft list ruleset")},
 	}
-	if h.IsNode() {
-		files = append(files, hostFile{"pods.txt", "the last lines of each container in kube-system", "tail -n 300 /var/log/pods/kube-system_*/*/*.log"})
-	}
-	return files
 }
 
 // commands returns a script that runs commands, each after a line with its text.

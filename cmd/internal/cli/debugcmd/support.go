@@ -38,7 +38,8 @@ func NewSupportCommand() *cobra.Command {
 			"and events, and the configuration, logs, routes and firewall rules of the named hosts.\n\n" +
 			"By default all hosts are included. In a large cluster the default is the control planes and the unhealthy hosts, up to 20. " +
 			"If the API or some hosts are unreachable, muster collects the rest and reports what is missing.\n\n" +
-			"Private keys, tokens, passwords and the data of Secrets are redacted before anything is written. Addresses, host " +
+			"Of your own objects the archive has only names, labels, images, addresses and states: no environment, arguments, " +
+			"annotations, data, messages or logs. In muster's own objects, files and logs, keys, tokens and passwords are redacted. Addresses, host " +
 			"names and object names are not redacted, so review the archive before you publish it.",
 		RunE: o.RunE(session.Visits, o.run),
 	}
