@@ -27,13 +27,14 @@ const (
 type revocation struct {
 	Until        time.Time `json:"until"`
 	Certificates []string  `json:"certificates,omitempty"`
+	User         string    `json:"user,omitempty"`
 }
 
 // Revocation is the ConfigMap with the entry of one machine. It has to be applied
 // by a field manager of its own for each node, so that it leaves the others'
 // entries alone.
 func Revocation(r pki.Revocation) (Object, error) {
-	entry, err := json.Marshal(revocation{r.Until, r.Certificates})
+	entry, err := json.Marshal(revocation{r.Until, r.Certificates, r.User})
 	if err != nil {
 		return Object{}, err
 	}
@@ -59,7 +60,7 @@ func Revocations(configMap []byte) ([]pki.Revocation, error) {
 			return nil, fmt.Errorf("ConfigMap %s/%s: entry %s: %w: correct it, or delete the entry to accept the machine's certificates again",
 				RevocationsNamespace, RevocationsName, node, err)
 		}
-		all = append(all, pki.Revocation{Node: node, Until: r.Until, Certificates: r.Certificates})
+		all = append(all, pki.Revocation{Node: node, User: r.User, Until: r.Until, Certificates: r.Certificates})
 	}
 	return all, nil
 }

@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"encoding/base64"
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,10 +15,14 @@ import (
 	"github.com/muster-project/muster/pool"
 )
 
-// Credentials returns an administrator's entry for a kubeconfig, called name. It goes
-// on with the certificate that the file at path has for this cluster under that name
-// while that is good for some time. Otherwise, and with an empty path, it makes a key
-// and has a control plane sign its certificate, as everybody may who is root there.
+// unrecordedValidity is that of an administrator's certificate that the cluster could not record. It is enough to
+// repair a cluster whose API takes no writes.
+const unrecordedValidity = time.Hour
+
+// Credentials returns an administrator's entry for a kubeconfig, called name. It keeps the certificate
+// that the file at path has for this cluster under that name while that is valid for some time, and not
+// revoked. Otherwise, and with an empty path, it creates a key and has a control plane sign its certificate,
+// as everybody may who is root there. If the cluster cannot record that certificate, it is valid for an hour.
 func (c *Cluster) Credentials(ctx context.Context, path, name string) (kubeconfig.Entry, error) {
 	entry, err := c.entry(ctx, name)
 	if err != nil {
@@ -28,29 +33,69 @@ func (c *Cluster) Credentials(ctx context.Context, path, name string) (kubeconfi
 			return kubeconfig.Entry{}, err
 		}
 	}
-	request := pki.Admin(pool.Name())
-	// While there are two CAs, the certificate may be of the one that is dropped.
-	if entry.Cert != nil && !pki.Several(entry.CA) && pki.Matches(entry.Cert, entry.Key, entry.CA, request, time.Now()) == nil {
+	revoked, unrecorded := c.revokedPeople(ctx)
+	request := revoked.Reissue(pki.Admin(pool.Name()))
+	if reusable(entry, request, revoked, unrecorded == nil) {
+		if unrecorded == nil {
+			unrecorded = c.logins().Add(ctx, entry.Cert) // an earlier release may have issued it
+		}
+		if unrecorded != nil {
+			c.warn(fmt.Sprintf("your certificate is kept, and may be revoked or missing in `muster certs logins`: %v", unrecorded))
+		}
 		return entry, nil
 	}
+	if unrecorded == nil {
+		if entry.Cert, entry.Key, err = pki.Issue(ctx, c.Pool, request); err != nil {
+			return kubeconfig.Entry{}, err
+		}
+		if unrecorded = c.logins().Add(ctx, entry.Cert); unrecorded == nil {
+			return entry, nil
+		}
+	}
+	c.warn(fmt.Sprintf("your certificate is valid for only an hour, because the cluster cannot record it: %v; run `muster kubeconfig` again when the API works", unrecorded))
+	request.Validity = unrecordedValidity
 	entry.Cert, entry.Key, err = pki.Issue(ctx, c.Pool, request)
 	return entry, err
 }
 
+// reusable reports whether the certificate of an entry can serve for a request. known is whether revoked could be read.
+func reusable(entry kubeconfig.Entry, request pki.Request, revoked pki.Revoked, known bool) bool {
+	login, err := pki.ParseLogin(entry.Cert)
+	// While there are two CAs, the certificate may be of the one that is dropped.
+	if err != nil || pki.Several(entry.CA) || revoked.Refuses(login) || login.Until.Sub(login.Issued) <= unrecordedValidity {
+		return false
+	}
+	if !known && slices.Contains(login.Groups, pki.GroupAdmins) {
+		request.Organization = login.Groups
+	}
+	return pki.Matches(entry.Cert, entry.Key, entry.CA, request, time.Now()) == nil
+}
+
 // Login returns an entry for a kubeconfig with a certificate for the request, see
 // pki.Person. If the person has sent a CSR (PEM), the certificate is for its key, which the
-// entry does not have. Otherwise Login creates a key.
+// entry does not have. Otherwise Login creates a key. It fails if the cluster cannot record the certificate.
 func (c *Cluster) Login(ctx context.Context, name string, request pki.Request, csr []byte) (kubeconfig.Entry, error) {
 	entry, err := c.entry(ctx, name)
 	if err != nil {
 		return entry, err
 	}
+	revoked, err := c.revokedPeople(ctx)
+	if err != nil {
+		return kubeconfig.Entry{}, err
+	}
+	request = revoked.Reissue(request)
 	if len(csr) == 0 {
 		entry.Cert, entry.Key, err = pki.Issue(ctx, c.Pool, request)
 	} else {
 		entry.Cert, err = c.Pool.Sign(ctx, request, csr)
 	}
-	return entry, err
+	if err != nil {
+		return kubeconfig.Entry{}, err
+	}
+	if err := c.logins().Add(ctx, entry.Cert); err != nil {
+		return kubeconfig.Entry{}, fmt.Errorf("record the certificate of %s: %w; no login is issued until the API takes writes: see `muster status`", request.CommonName, err)
+	}
+	return entry, nil
 }
 
 // OIDC returns an entry for a kubeconfig that has no secret: kubectl logs in through the

@@ -18,7 +18,7 @@
 //   - install and change: [Cluster.Init], [Cluster.Adopt], [Cluster.Apply], [Cluster.Undo], [Cluster.Reset]
 //   - versions: [Cluster.Upgrade], [Cluster.Rollback], [Cluster.RollbackEtcd]
 //   - hosts: [Cluster.Join], [Cluster.Remove], [Cluster.Replace], [Cluster.Maintain], [Cluster.Roll], [Cluster.Scale]
-//   - keys: [Cluster.RotateCA], [Cluster.RotateKeys]
+//   - keys: [Cluster.RotateCA], [Cluster.RotateKeys], [Cluster.Revoke]
 //   - disasters: [Cluster.Recover], [Cluster.Restore], [Cluster.SetUpStandby], [Cluster.Failover], [Cluster.Switchover]
 //
 // They are in the files workflow_*.go. A Cluster runs one at a time.

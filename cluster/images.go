@@ -69,7 +69,10 @@ func (c *Cluster) anyControlPlane(ctx context.Context) (*ssh.Conn, error) {
 func (c *Cluster) publisher(ctx context.Context) (*tls.Config, error) {
 	request := pki.Admin(pool.Name())
 	request.Validity = pushValidity
-	login, err := c.Login(ctx, "", request, nil)
+	login, err := c.entry(ctx, "")
+	if err == nil { // the key never leaves this process, so the cluster needs no record of it
+		login.Cert, login.Key, err = pki.Issue(ctx, c.Pool, request)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/muster-project/muster/plan/step"
 )
 
-// revocations returns the machines that have left the cluster and whose certificates
+// revocations returns the machines that have left the cluster, and the people, whose certificates
 // are refused, from the first of the named control planes that answers.
 func revocations(ctx context.Context, inv inventory.Inventory, control []string, r Runner) ([]pki.Revocation, error) {
 	return addons.ListRevocations("", query.FromAny(ctx, inv, control, r))
@@ -53,7 +53,7 @@ func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 	for _, r := range s.Revocations {
 		if _, is := slices.BinarySearch(present, r.Node); is {
 			c.Reused[r.Node] = r.Time()
-		} else {
+		} else if r.User == "" {
 			c.Gone = append(c.Gone, r.Node)
 		}
 	}

@@ -88,7 +88,7 @@ func lastChange(runs []history.Run) []history.Run {
 }
 
 // apart are the goals whose runs no other run continues.
-var apart = []string{nameOf[Undo](), nameOf[Rolling](), nameOf[Maintain](), nameOf[PutAside](), nameOf[Sample]()}
+var apart = []string{nameOf[Undo](), nameOf[Rolling](), nameOf[Maintain](), nameOf[PutAside](), nameOf[Sample](), nameOf[Revoke]()}
 
 // goalReasons has why runs for a goal cannot be undone. Those for Converge, and for no goal, depend on their steps.
 var goalReasons = map[string]string{
@@ -109,6 +109,7 @@ var goalReasons = map[string]string{
 	nameOf[Restore]():       "it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup",
 	nameOf[RotateCA]():      "it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again",
 	nameOf[RotateKeys]():    "it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again",
+	nameOf[Revoke]():        "certificates are revoked for good: `muster kubeconfig` issues new ones",
 	nameOf[Rolling]():       "muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`",
 	nameOf[Maintain]():      "it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods",
 	nameOf[PutAside]():      "it has moved another cluster's data aside: `muster reset` moves it back",

@@ -113,7 +113,7 @@ func restoreQuestion(m backup.Manifest, s State) string {
 		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the former state, and control planes are left out.", strings.Join(away, ", "))
 	}
 	if s.NoRevocations != nil {
-		question += " Hosts that were removed after the backup regain their access: run `muster remove --dead HOST` for each."
+		question += " Hosts that were removed after the backup regain their access: run `muster remove --dead HOST` for each. So do certificates that were revoked after it: run `muster certs revoke` again."
 	}
 	return question
 }

@@ -174,7 +174,7 @@ func (c *Cluster) confirmDrop(ctx context.Context, own Kubeconfig) error {
 	}
 	text := "All kubeconfigs from before the rotation will stop working."
 	if people := c.CertificateUsers(ctx); len(people) > 0 {
-		text += fmt.Sprintf(" According to the audit logs, these people log in with certificates: %s.", strings.Join(people, ", "))
+		text += fmt.Sprintf(" These people log in with certificates: %s.", strings.Join(people, ", "))
 	}
 	if old, err := c.ownKubeconfig(ctx, s, own); err != nil {
 		c.warn(err.Error())

@@ -12,8 +12,8 @@ const (
 	// GroupMasters bypasses authorization altogether and cannot be revoked
 	// (https://kubernetes.io/docs/reference/access-authn-authz/rbac/#user-facing-roles).
 	GroupMasters = "system:masters"
-	// GroupAdmins is bound to cluster-admin by addons.BootstrapRBAC, so a lost
-	// credential of this group can be cut off by deleting the binding.
+	// GroupAdmins is bound to cluster-admin by addons.BootstrapRBAC. The
+	// authorizers are consulted for it, so a lost credential can be revoked.
 	GroupAdmins = "muster:cluster-admins"
 	// GroupNodes has what the node authorizer gives to a node, and the
 	// NodeRestriction plugin keeps each of its users to the Node that it names.
@@ -94,7 +94,7 @@ func Scheduler() Request {
 	return client("scheduler", Kubernetes, "system:kube-scheduler")
 }
 
-// Admin is a person with every right, by a binding that can be deleted.
+// Admin is a person with every right, whose certificate can be revoked; see RevokeLogin.
 func Admin(user string) Request {
 	return client("admin", Kubernetes, user, GroupAdmins)
 }

@@ -20,9 +20,8 @@ func ReservedPrefixes() []string { return []string{"system:", "muster:"} }
 func ReservedUsers() []string { return []string{UserKubeletClient} }
 
 // Person returns the request for a person's certificate. The person has the rights that
-// RoleBindings give to the user and to the groups. Kubernetes reads no revocation lists, so
-// the certificate should be valid for hours; LeafValidity is the maximum. The error joins
-// all faults.
+// RoleBindings give to the user and to the groups. A certificate may be lost unnoticed, so
+// it should be valid for hours; LeafValidity is the maximum. The error joins all faults.
 func Person(user string, groups []string, validity time.Duration) (Request, error) {
 	errs := []error{personal("user", user)}
 	if slices.Contains(ReservedUsers(), user) {

@@ -17,8 +17,12 @@ import (
 // authorizer is asked for, and those signed with a copy of the CA's
 // key. Both lie on control planes. If one falls into the wrong hands, only a new
 // CA helps.
+//
+// A Revocation with a User is that of a person's certificates; see RevokeLogin and RevokeUser.
 type Revocation struct {
+	// Node is the name of the machine. For a person it is a key that no machine can have as its name.
 	Node string
+	User string
 	// Until is when the last certificate has expired.
 	Until time.Time
 	// Certificates are the fingerprints that the machine's certificates had when
@@ -43,6 +47,10 @@ type Revoked struct {
 	// the certificate of another refused: nodes can read each other's.
 	Certificates []string
 	Reused       []string
+	// Logins are the fingerprints of people's certificates.
+	Logins []string
+	// Users are people who are refused with any certificate that was issued before their revocation.
+	Users []RevokedUser
 }
 
 // Refused returns what is refused in a cluster of the given nodes. A machine is
@@ -57,6 +65,10 @@ func Refused(revocations []Revocation, nodes []string, now time.Time) Revoked {
 	for _, r := range revocations {
 		switch {
 		case !now.Before(r.Until):
+		case r.User != "" && len(r.Certificates) > 0:
+			all.Logins = append(all.Logins, r.Certificates...)
+		case r.User != "":
+			all.Users = append(all.Users, RevokedUser{r.User, r.laterGroup()})
 		case present[r.Node]:
 			if len(r.Certificates) > 0 {
 				all.Certificates = append(all.Certificates, r.Certificates...)
@@ -66,10 +78,11 @@ func Refused(revocations []Revocation, nodes []string, now time.Time) Revoked {
 			all.Names = append(all.Names, nodeNames(r.Node)...)
 		}
 	}
-	for _, list := range []*[]string{&all.Names, &all.Certificates, &all.Reused} {
+	for _, list := range []*[]string{&all.Names, &all.Certificates, &all.Reused, &all.Logins} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
+	slices.SortFunc(all.Users, func(a, b RevokedUser) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -62,24 +62,54 @@ const (
 
 // selects returns the match conditions of each webhook. A credential is revoked if it meets all conditions of any one.
 func (a Authorization) selects() ([][]string, error) {
-	var sums []string
-	for _, sum := range a.Revoked.Certificates {
-		sums = append(sums, strings.ToLower(sum[:min(len(sum), idLength-idPrefix)]))
-	}
 	names, errNames := isOneOf(a.Revoked.Names)
 	reused, errReused := isOneOf(a.Revoked.Reused)
-	lists, errSums := celLists(sums)
+	ofMachines, errMachines := presentsOneOf(a.Revoked.Certificates)
+	ofPeople, errPeople := presentsOneOf(a.Revoked.Logins)
+	users, errUsers := issuedEarlier(a.Revoked.Users)
 	var webhooks [][]string
-	for _, named := range names {
-		webhooks = append(webhooks, []string{named})
+	for _, condition := range slices.Concat(names, ofPeople, users) {
+		webhooks = append(webhooks, []string{condition})
 	}
-	for _, list := range lists {
-		presents := fmt.Sprintf("%q in request.extra && request.extra[%[1]q].exists(id, id.size() >= %d && id.substring(%d, %[2]d) in %[4]s)", credentialID, idLength, idPrefix, list)
+	for _, presents := range ofMachines {
 		for _, named := range reused {
 			webhooks = append(webhooks, []string{named, presents})
 		}
 	}
-	return webhooks, cmp.Or(errNames, errReused, errSums)
+	return webhooks, cmp.Or(errNames, errReused, errMachines, errPeople, errUsers)
+}
+
+// presentsOneOf returns CEL expressions of which one is true for each of the certificates.
+func presentsOneOf(fingerprints []string) ([]string, error) {
+	var sums []string
+	for _, sum := range fingerprints {
+		sums = append(sums, strings.ToLower(sum[:min(len(sum), idLength-idPrefix)]))
+	}
+	lists, err := celLists(sums)
+	var all []string
+	for _, list := range lists {
+		all = append(all, fmt.Sprintf("%q in request.extra && request.extra[%[1]q].exists(id, id.size() >= %d && id.substring(%d, %[2]d) in %[4]s)", credentialID, idLength, idPrefix, list))
+	}
+	return all, err
+}
+
+// issuedEarlier returns CEL expressions of which one is true for each certificate that the users had when they were
+// revoked. It is false for a token with the same name, which an identity provider has issued.
+func issuedEarlier(users []pki.RevokedUser) ([]string, error) {
+	const perExpression = 100 // which stay far below maxList
+	var all []string
+	for some := range slices.Chunk(users, perExpression) {
+		var conditions []string
+		for _, u := range some {
+			name, err := quote(u.Name)
+			if err != nil {
+				return nil, err
+			}
+			conditions = append(conditions, fmt.Sprintf("request.user == %s && !(%q in request.groups)", name, u.Later))
+		}
+		all = append(all, fmt.Sprintf(`(%s) && %q in request.extra && request.extra[%[2]q].exists(id, id.startsWith("X509SHA256="))`, strings.Join(conditions, " || "), credentialID))
+	}
+	return all, nil
 }
 
 // isOneOf returns CEL expressions of which one is true for each of the users and groups. A node has several names that differ only

@@ -241,12 +241,20 @@ func (p *process) ctr(ctx context.Context, stdin io.Reader, argv []string) (stri
 	return "", p.change(ctx, "import "+ref, func() error { return p.write(file(ref), 0o644, string(archive)) })
 }
 
-// kubectl knows `get --raw`.
-func (p *process) kubectl(ctx context.Context, _ io.Reader, argv []string) (string, error) {
+// kubectl knows `get --raw` and `create --raw`.
+func (p *process) kubectl(ctx context.Context, stdin io.Reader, argv []string) (string, error) {
 	if !slices.Contains(argv, "--raw") {
 		return "", fmt.Errorf("kubectl on a fake host knows only get --raw: %w", errors.ErrUnsupported)
 	}
-	body, err := p.Call(ctx, phases.Cluster{}.AsAdmin(), host.Call{Method: http.MethodGet, Path: argv[len(argv)-1]})
+	call := host.Call{Method: http.MethodGet, Path: argv[len(argv)-1]}
+	if slices.Contains(argv, "create") {
+		object, err := io.ReadAll(stdin)
+		if err != nil {
+			return "", err
+		}
+		call = host.Call{Method: http.MethodPost, Path: call.Path, ContentType: "application/json", Body: object}
+	}
+	body, err := p.Call(ctx, phases.Cluster{}.AsAdmin(), call)
 	return string(body), err
 }
 

@@ -127,6 +127,36 @@ func TestRevokedCredentialsAreRefused(t *testing.T) {
 	}
 }
 
+func TestRevokedPeopleAreRefused(t *testing.T) {
+	now := time.Now()
+	list := []pki.Revocation{pki.RevokeLogin(pki.Login{User: "anna", Fingerprint: old}, now), pki.RevokeUser(`b"ert\`, now)}
+	for i := range 300 {
+		list = append(list, pki.RevokeUser(strings.Repeat("x", 1+i), now))
+	}
+	revoked := pki.Refused(list, nil, now)
+	before := pki.Refused([]pki.Revocation{pki.RevokeUser(`b"ert\`, now.Add(-time.Hour))}, nil, now)
+	anna, bert := pki.Admin("anna"), pki.Admin(`b"ert\`)
+	s := newServer(t, revoked)
+	for name, c := range map[string]struct {
+		who     user.DefaultInfo
+		refused bool
+	}{
+		"the revoked certificate":             {as(anna, old), true},
+		"another one of that user":            {as(anna, young), false},
+		"a revoked user":                      {as(bert, young), true},
+		"that user between two revocations":   {as(before.Reissue(bert), young), true},
+		"that user with a later certificate":  {as(revoked.Reissue(bert), young), false},
+		"that user with a token":              {user.DefaultInfo{Name: bert.CommonName, Extra: map[string][]string{user.CredentialIDKey: {"JTI=1"}}}, false},
+		"that name without groups and extras": {user.DefaultInfo{Name: bert.CommonName}, false},
+		"a kubelet":                           {as(pki.Kubelet("w-1"), young), false},
+	} {
+		got, _, err := s.Authorize(t.Context(), services(c.who))
+		if (got == authorizer.DecisionDeny) != c.refused || (err != nil) != c.refused {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+}
+
 // A change of the file counts without a restart, both ways.
 func TestRevocationIsReadAgain(t *testing.T) {
 	s := newServer(t, pki.Revoked{})

@@ -23,9 +23,9 @@ import (
 
 // NewCertsCommand returns the command certs.
 func NewCertsCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "certs", Short: "Show the certificates of hosts, and replace the CAs"}
-	console.AddGroup(cmd, console.Changing, newRotateCACommand())
-	console.AddGroup(cmd, console.Reading, newCertsStatusCommand())
+	cmd := &cobra.Command{Use: "certs", Short: "Show and revoke certificates, and replace the CAs"}
+	console.AddGroup(cmd, console.Changing, newRevokeCommand(), newRotateCACommand())
+	console.AddGroup(cmd, console.Reading, newLoginsCommand(), newCertsStatusCommand())
 	return cmd
 }
 

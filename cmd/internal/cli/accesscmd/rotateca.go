@@ -98,7 +98,7 @@ func explainRotation(ctx context.Context, c *session.Session, r cluster.Rotation
 			"and end the trust in the former CA:\n" +
 			"  muster certs rotate-ca --until drop")
 		if people := c.CertificateUsers(ctx); len(people) > 0 {
-			c.Say("According to the audit logs, these people log in with certificates: %s.", strings.Join(people, ", "))
+			c.Say("These people log in with certificates: %s.", strings.Join(people, ", "))
 		}
 	}
 }
