@@ -32,7 +32,7 @@ type Pod struct {
 	}
 	Status struct {
 		Phase      string
-		Conditions []struct{ Type, Status, Reason string }
+		Conditions []struct{ Type, Status string }
 	}
 }
 
@@ -117,18 +117,6 @@ func (p Pod) Loss() (unmanaged bool, data []string) {
 	}
 	kind, _ := p.controller()
 	return kind == "", data
-}
-
-// Stranded returns the pod as it was before Kubernetes deleted it because of a taint, as it does after five minutes
-// on a node that is NotReady (pkg/controller/tainteviction, addConditionAndDeletePod). No user has given up such a
-// pod, and its data stay on the node until the kubelet returns. Other pods are returned as they are.
-func (p Pod) Stranded() Pod {
-	for _, c := range p.Status.Conditions {
-		if c.Type == "DisruptionTarget" && c.Status == "True" && c.Reason == "DeletionByTaintManager" {
-			p.Metadata.DeletionTimestamp = ""
-		}
-	}
-	return p
 }
 
 // Unsettled reports whether the pod belongs to a workload that keeps it running, and is not

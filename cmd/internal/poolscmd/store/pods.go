@@ -5,6 +5,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/plan/step/eviction"
@@ -14,11 +15,18 @@ import (
 // there. It returns "" if there is none.
 func (s Store) PodLoss(ctx context.Context, node string) (string, error) {
 	pods, err := eviction.ListPods(s.get(ctx), kube.PodsOn(node))
+	var stranded map[string]bool
+	if err == nil && slices.ContainsFunc(pods, eviction.Pod.Ending) {
+		stranded, err = s.strandedPods(ctx, node)
+	}
 	if err != nil {
 		return "", fmt.Errorf("list the pods of node %s: %w", node, err)
 	}
 	for _, p := range pods {
-		switch unmanaged, data := p.Stranded().Loss(); {
+		if stranded[p.String()] {
+			p.Metadata.DeletionTimestamp = ""
+		}
+		switch unmanaged, data := p.Loss(); {
 		case !p.Leaves():
 		case unmanaged:
 			return fmt.Sprintf("its pod %s has no controller", p), nil
@@ -27,4 +35,20 @@ func (s Store) PodLoss(ctx context.Context, node string) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// strandedPods returns the pods of a node, by namespace/name, that Kubernetes has deleted because of a taint, as it does
+// after five minutes on a node that is NotReady (pkg/controller/tainteviction, addConditionAndDeletePod). No user has
+// given up such a pod, and its data stay on the node until the kubelet returns.
+func (s Store) strandedPods(ctx context.Context, node string) (map[string]bool, error) {
+	type condition struct{ Type, Status, Reason string }
+	type pod struct {
+		Metadata struct{ Namespace, Name string }
+		Status   struct{ Conditions []condition }
+	}
+	stranded := map[string]bool{}
+	err := kube.Each(s.get(ctx), kube.PodsOn(node), func(p pod) {
+		stranded[p.Metadata.Namespace+"/"+p.Metadata.Name] = slices.Contains(p.Status.Conditions, condition{"DisruptionTarget", "True", "DeletionByTaintManager"})
+	})
+	return stranded, err
 }
