@@ -133,7 +133,7 @@ func removeDeadMachine(r *runbook) {
 
 func issueLogin(r *runbook) {
 	r.kubectl(r.t, "create", "namespace", "shop")
-	r.do("(umask 077; muster kubeconfig --user alice --group dev --for 8h > alice.kubeconfig)")
+	r.do("muster kubeconfig --user alice --group dev --for 8h > alice.kubeconfig")
 	r.do("kubectl create rolebinding dev-edit --clusterrole edit --group dev --namespace shop")
 	r.shows("kubectl --kubeconfig alice.kubeconfig auth whoami", "Username alice")
 }

@@ -6,6 +6,9 @@ package accesscmd
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -69,6 +72,24 @@ func printEntry(c *session.Session, e kubeconfig.Entry) error {
 	if err != nil {
 		return err
 	}
+	if e.Key != nil {
+		if err := makePrivate(c.Raw().Out); err != nil {
+			c.Warn(fmt.Sprintf("other users may be able to read the private key in the output: %v", err))
+		}
+	}
 	_, err = c.Out.Write(data)
 	return err
+}
+
+// makePrivate leaves only its owner access to a file to which the shell has redirected the output.
+func makePrivate(out io.Writer) error {
+	file, ok := out.(*os.File)
+	if !ok {
+		return nil
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return file.Chmod(info.Mode().Perm() & 0o700)
 }
