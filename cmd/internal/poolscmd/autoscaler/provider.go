@@ -157,7 +157,11 @@ func (p Provider) decrease(ctx context.Context, request message) (message, error
 
 // deleteNodes lowers the size once for each member, however often it is named.
 func (p Provider) deleteNodes(ctx context.Context, request message) (message, error) {
-	volumes, err := p.Store.LocalVolumes(ctx)
+	var named []string
+	for _, node := range request.messages(1) {
+		named = append(named, node.text(2))
+	}
+	volumes, err := p.Store.LocalVolumes(ctx, named, named)
 	if err != nil {
 		return nil, err
 	}

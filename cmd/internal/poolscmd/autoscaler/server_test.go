@@ -118,7 +118,7 @@ func TestScaleDown(t *testing.T) {
 		{Name: "batch-0000000b", Phase: pools.Ready, Machine: pools.Machine{Name: "b", ProviderID: "cloud://7"}},
 		{Name: "batch-0000000c", Phase: pools.Creating, Machine: pools.Machine{Name: "c"}, Problem: "quota"},
 	}}}})
-	api.Add(kube.Volumes+"/data", "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{values: [batch-0000000b]}]}]}}}}")
+	api.Add(kube.Volumes+"/data", "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [batch-0000000b]}]}]}}}}")
 	ctx := t.Context()
 	a, b := &autoscalertest.Node{Name: "batch-0000000a"}, &autoscalertest.Node{Name: "batch-0000000b"}
 	impostor := &autoscalertest.Node{Name: "w-1", ProviderID: "muster://demo/batch-0000000a"}

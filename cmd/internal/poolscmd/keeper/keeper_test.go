@@ -157,7 +157,8 @@ func TestBudgetsAndVolumesKeepAMember(t *testing.T) {
 	w := newWorld(t, 1, 2, withDriver)
 	members := w.scale(2)
 	volume, budget := kube.Object(kube.Volumes, "", "data"), kube.Object(kube.Budgets, "default", "db")
-	w.AddObject(volume, "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: any/node, operator: In, values: ["+members[1].Name+"]}]}]}}}}")
+	w.patch(kube.Object(kube.Nodes, "", members[1].Name), `{"metadata": {"labels": {"any/disk": "7"}}}`)
+	w.AddObject(volume, "{spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: any/disk, operator: In, values: ['7']}]}]}}}}")
 	w.AddObject(budget, "{metadata: {namespace: default}, spec: {minAvailable: 1, selector: {matchLabels: {app: db}}}, status: {disruptionsAllowed: 0}}")
 	w.AddObject(kube.Object(kube.Pods, "default", "db"), "{metadata: {namespace: default, labels: {app: db}, ownerReferences: [{kind: Job, name: db, controller: true}]}, "+
 		"spec: {nodeName: "+members[0].Name+"}, status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}}")

@@ -16,7 +16,20 @@ func (p *pass) observeNodes(ctx context.Context) (err error) {
 	if p.nodes, err = p.Store.Nodes(ctx); err != nil {
 		return err
 	}
-	if p.volumes, err = p.Store.LocalVolumes(ctx); err != nil {
+	mayBeRemoved := func(m pools.Member) bool { return (m.Serves() || m.Phase == pools.Deleting) && !p.registered(m) }
+	if slices.ContainsFunc(p.record().Members, mayBeRemoved) {
+		if p.revoked, err = p.Store.Revoked(ctx); err != nil {
+			return err
+		}
+	}
+	var members, leaving []string
+	for _, m := range slices.DeleteFunc(slices.Clone(p.record().Members), p.removed) {
+		members = append(members, m.Name)
+		if !m.Wanted() {
+			leaving = append(leaving, m.Name)
+		}
+	}
+	if p.volumes, err = p.Store.LocalVolumes(ctx, members, leaving); err != nil {
 		return err
 	}
 	p.podLosses = map[string]string{}
@@ -28,11 +41,7 @@ func (p *pass) observeNodes(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	mayBeRemoved := func(m pools.Member) bool { return (m.Serves() || m.Phase == pools.Deleting) && !p.registered(m) }
-	if slices.ContainsFunc(p.record().Members, mayBeRemoved) {
-		p.revoked, err = p.Store.Revoked(ctx)
-	}
-	return err
+	return nil
 }
 
 func (v view) registered(m pools.Member) bool {

@@ -110,6 +110,16 @@ func TestRecordAloneDeletesNoVolume(t *testing.T) {
 	w.wantFinding("local volume data")
 }
 
+func TestVolumeOfTwoMembersKeepsOne(t *testing.T) {
+	w := newWorld(t, 1, 2, withDriver)
+	members := w.scale(2)
+	w.addVolume(members[0].Name + ", " + members[1].Name)
+	if left := w.scale(0, time.Hour); len(left) != 1 || len(w.running) != 1 {
+		t.Fatalf("%+v", left)
+	}
+	w.wantFinding("local volume data")
+}
+
 func TestMachineThatIsOnlyInTheRecordDoesNotJoin(t *testing.T) {
 	w := newWorld(t, 1, 1, withDriver)
 	m := w.unused[0]

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pools"
 	"github.com/muster-project/muster/plan/step"
@@ -63,37 +62,20 @@ func (s Store) Nodes(ctx context.Context) (map[string]Node, error) {
 	return all, nil
 }
 
-type volume struct {
-	Metadata kube.Meta
-	Spec     struct {
-		NodeAffinity struct {
-			Required struct {
-				NodeSelectorTerms []struct{ MatchExpressions, MatchFields []struct{ Values []string } }
-			}
-		}
-	}
-	Status struct{ Phase string }
-}
-
-// LocalVolumes returns a PersistentVolume with data for each node that has one. It knows them by the node's name in
-// their affinity, whatever the label, because each provisioner has its own. The result may have other keys, too.
-func (s Store) LocalVolumes(ctx context.Context) (map[string]string, error) {
-	byNode := map[string]string{}
-	err := kube.Each(s.get(ctx), kube.Volumes, func(v volume) {
-		byNode[v.Metadata.Annotations[catalogue.VolumeNode]] = v.Metadata.Name
-		if v.Status.Phase == "Available" {
-			return
-		}
-		for _, term := range v.Spec.NodeAffinity.Required.NodeSelectorTerms {
-			for _, match := range slices.Concat(term.MatchExpressions, term.MatchFields) {
-				for _, value := range match.Values {
-					byNode[value] = v.Metadata.Name
-				}
-			}
-		}
-	})
+// LocalVolumes returns, by node, a PersistentVolume that the cluster would lose with that node once others have left.
+// A volume that only leaving nodes can mount keeps the first of them. Members count even without a Node.
+func (s Store) LocalVolumes(ctx context.Context, members, leaving []string) (map[string]string, error) {
+	all, err := kube.PinnedVolumes(s.get(ctx), members...)
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes: %w", err)
+	}
+	byNode := map[string]string{}
+	for _, v := range all {
+		stays := slices.IndexFunc(v.Nodes, func(node string) bool { return !slices.Contains(leaving, node) })
+		last := v.Nodes[max(stays, 0)]
+		if !v.Discarded && v.LocalTo(append(slices.Clip(leaving), last)) {
+			byNode[last] = v.Name
+		}
 	}
 	return byNode, nil
 }
