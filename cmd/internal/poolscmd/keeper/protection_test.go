@@ -13,11 +13,14 @@ import (
 	"github.com/muster-project/muster/internal/pools"
 )
 
-// addVolume gives a member a local PersistentVolume with a claim.
-func (w *world) addVolume(member string) {
+// addVolume creates a PersistentVolume with a claim, which only some members can mount.
+func (w *world) addVolume(members ...string) {
+	for _, name := range members {
+		w.patch(kube.Object(kube.Nodes, "", name), `{"metadata": {"labels": {"disk": "a"}}}`)
+	}
 	w.AddObject(kube.Object(kube.Claims, "default", "data"), "{metadata: {namespace: default}, spec: {volumeName: data}}")
 	w.AddObject(kube.Object(kube.Volumes, "", "data"), "{status: {phase: Bound}, spec: {local: {path: /data}, claimRef: {namespace: default, name: data}, "+
-		"nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: ["+member+"]}]}]}}}}")
+		"nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: In, values: [a]}]}]}}}}")
 }
 
 // edit changes the record as an administrator could.
@@ -113,7 +116,7 @@ func TestRecordAloneDeletesNoVolume(t *testing.T) {
 func TestVolumeOfTwoMembersKeepsOne(t *testing.T) {
 	w := newWorld(t, 1, 2, withDriver)
 	members := w.scale(2)
-	w.addVolume(members[0].Name + ", " + members[1].Name)
+	w.addVolume(members[0].Name, members[1].Name)
 	if left := w.scale(0, time.Hour); len(left) != 1 || len(w.running) != 1 {
 		t.Fatalf("%+v", left)
 	}
