@@ -57,7 +57,6 @@ var _ protocol.Handler = (*Agent)(nil)
 func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writer) error {
 	switch r.Op {
 	case protocol.OpHello:
-		a.noteLogin()
 		return w.Value(protocol.Hello{Protocol: protocol.Version, Version: a.Version, Root: os.Geteuid() == 0})
 	case protocol.OpFacts:
 		a.clock.Store(&reading{a.Host.Now(), time.Now()})
@@ -82,11 +81,8 @@ func (a *Agent) Handle(ctx context.Context, r protocol.Request, w *protocol.Writ
 		return a.Apply(ctx, r.Steps, r.Check, w.Event)
 	case protocol.OpHistory, protocol.OpRunEnd, protocol.OpUndoable:
 		return a.history(ctx, r, w)
-	case protocol.OpTrial, protocol.OpTakeBack:
+	case protocol.OpTrial, protocol.OpTakeBack, protocol.OpDecide:
 		return a.handleTrial(ctx, r, w)
-	case protocol.OpDecide:
-		decision, err := a.decide(ctx)
-		return answer(w, decision, err)
 	case protocol.OpSnapshot:
 		snapshot, err := Snapshot(ctx, a.Host, a.kernel())
 		return answer(w, snapshot, err)

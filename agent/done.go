@@ -24,7 +24,7 @@ func (a *Agent) done(ctx context.Context, r protocol.Request) ([]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.Check && (a.steadyClock() != nil || !records.Complete(a.Host)) {
+	if !r.Check && (a.steadyClock() != nil || !records.Complete(a.Host) || a.trial().State != "") {
 		return nil, errWork
 	}
 	done := make([]bool, len(tasks))

@@ -36,3 +36,9 @@ var SendProbes, CaptureProbes = sendProbes, captureProbes
 
 // SharedTypes are the file systems on which a reset deletes no data.
 var SharedTypes = sharedTypes
+
+// SetTrial answers protocol.OpTrial.
+func (a *Agent) SetTrial(ctx context.Context, t *protocol.Trial) error { return a.setTrial(ctx, t) }
+
+// Decide answers protocol.OpDecide.
+func (a *Agent) Decide(ctx context.Context) (protocol.Trial, error) { return a.decide(ctx) }

@@ -124,7 +124,7 @@ func (e *HeldError) timeout(operator string) time.Duration {
 	switch {
 	case e.ends():
 		return endingTimeout
-	case e.own(operator), e.own(pools.Program):
+	case e.own(operator), e.own(pools.Program), e.own(undoHolder):
 		return ownTimeout
 	}
 	return othersTimeout

@@ -20,7 +20,7 @@ import (
 // with the delays to the other members of etcd, if there are any.
 func (a *Agent) facts(ctx context.Context, members []protocol.Port) facts.Facts {
 	f := facts.Gather(ctx, a.Host)
-	f.Unconfirmed = a.beforeTrial() != nil
+	f.Unconfirmed = a.trial().State != ""
 	if len(members) > 0 {
 		var err error
 		if f.Delays, err = measureDelays(ctx, a.Host, members); err != nil {

@@ -15,6 +15,8 @@ import (
 	"github.com/muster-project/muster/cluster/internal/health"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -47,18 +49,26 @@ func (c *Cluster) runGated(ctx context.Context, p plan.Plan, r *record) (plan.Re
 		c.endRecord(ctx, r, p, err)
 		return report, err
 	}
+	done := func(part plan.Plan) map[plan.ID]bool { return c.Pool.Done(ctx, part) }
 	pods := false
 	if p.Goal == nameOf[Rolling]() {
 		p = gate.WidenRolling(p)
 	} else {
 		hosts := phases.Cluster{Inventory: c.Inventory.Indexed(), Facts: c.Pool.LastFacts()}
-		p, pods = gate.Widen(p, hosts, func(part plan.Plan) map[plan.ID]bool { return c.Pool.Done(ctx, part) })
+		p, pods = gate.Widen(p, hosts, done)
 	}
-	g, running := gate.New(ctx, c.gateConfig(p, r.run))
-	if pods {
-		if err := g.Measure(ctx); err != nil {
-			return plan.Report{}, unchanged(err)
+	kept, _, err := c.endTrials(ctx, c.Pool.LastFacts())
+	if err != nil {
+		return plan.Report{}, err
+	}
+	config := c.gateConfig(p, r.run)
+	config.Unconfirmed = kept
+	g, running := gate.New(ctx, config)
+	if err := g.Begin(ctx, pods, done); err != nil {
+		if err = g.Finish(ctx, err); !errtree.Has[*plan.Error](err) {
+			err = unchanged(err)
 		}
+		return plan.Report{}, err
 	}
 	runner.Gate = g
 	runner.Events = func(e plan.Event) {
@@ -89,30 +99,49 @@ func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 	return config
 }
 
-// decideTrials has hosts keep or undo what an interrupted run has changed, and reports whether one has undone it. Otherwise a
-// host that the change has broken would count as ill before this run, and pass the gate.
+// decideTrials is endTrials before a plan, and reports whether a host has undone a change. Otherwise a host that is
+// still recovering would count as down, and get the next change without a gate.
 func (c *Cluster) decideTrials(ctx context.Context, s State) (undone bool, err error) {
-	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(name string) bool { return !s.Facts[name].Unconfirmed })
-	if len(hosts) == 0 || c.Options.DryRun {
+	if c.Options.DryRun {
 		return false, nil
 	}
-	c.emit(EventProgress, "testing the change that an interrupted run has left on "+prose.ShortList(hosts))
-	decisions := make([]protocol.Decision, len(hosts))
-	var all errgroup.Group
+	_, undone, err = c.endTrials(ctx, s.Facts)
+	return undone, err
+}
+
+// endTrials has hosts undo what an interrupted run has not confirmed, and waits until they work again. It returns the
+// former probes of the hosts that keep the change.
+func (c *Cluster) endTrials(ctx context.Context, all map[string]facts.Facts) (kept map[string]diagnose.Probes, undone bool, err error) {
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return !all[name].Unconfirmed })
+	trials := make([]protocol.Trial, len(hosts))
+	var asking errgroup.Group
 	for i, name := range hosts {
-		all.Go(func() (err error) {
-			if decisions[i], err = c.Pool.Decide(ctx, name); err != nil {
-				return fmt.Errorf("%s: end the change of an interrupted run: %w; `muster status` shows the state of the host", name, err)
+		asking.Go(func() (err error) {
+			if trials[i], err = c.Pool.Decide(ctx, name); err != nil {
+				return fmt.Errorf("%s: undo the change of an interrupted run: %w; `muster status` shows the state of the host, and the next run tests it", name, err)
 			}
 			return nil
 		})
 	}
-	err = all.Wait()
-	for i, d := range decisions {
-		if d.Fault != "" {
-			undone = true
-			c.warn(fmt.Sprintf("%s has taken back the change of an interrupted run: %s", hosts[i], d.Fault))
+	if err := asking.Wait(); err != nil {
+		return nil, false, err
+	}
+	kept = map[string]diagnose.Probes{}
+	recovering := map[string]protocol.Trial{}
+	for i, t := range trials {
+		if t.State == protocol.TrialKept {
+			kept[hosts[i]] = t.Before
+		} else if t.State == protocol.TrialUndone {
+			recovering[hosts[i]] = t
 		}
 	}
-	return undone, err
+	if len(recovering) == 0 {
+		return kept, false, nil
+	}
+	c.warn("muster has taken back the change of an interrupted run on " + prose.ShortList(slices.Sorted(maps.Keys(recovering))) + ", because it had not passed the health probes")
+	failing, err := gate.Recover(ctx, c.gateConfig(plan.Plan{Goal: goalApply}, history.Run{}), recovering)
+	for _, name := range slices.Sorted(maps.Keys(failing)) {
+		c.warn(fmt.Sprintf("%s still fails without that change: %s", name, failing[name].Says))
+	}
+	return kept, true, err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-project/muster/remote"
 )
 
-// SetTrial has a host undo a change by itself if it loses this connection and does not work. nil confirms the change.
+// SetTrial stores on a host that it has a change which has not passed the gate. nil confirms the change.
 func (p *Pool) SetTrial(ctx context.Context, name string, t *protocol.Trial) error {
 	c, err := p.Host(ctx, name)
 	if err == nil {
@@ -39,11 +39,11 @@ func (p *Pool) TryLogin(ctx context.Context, name string) error {
 	return err
 }
 
-// Decide has a host keep or undo the change that an interrupted run has not confirmed.
-func (p *Pool) Decide(ctx context.Context, name string) (protocol.Decision, error) {
+// Decide returns the trial that an interrupted run has left on a host, which first undoes a pending one.
+func (p *Pool) Decide(ctx context.Context, name string) (protocol.Trial, error) {
 	c, err := p.Host(ctx, name)
 	if err != nil {
-		return protocol.Decision{}, err
+		return protocol.Trial{}, err
 	}
-	return ask[protocol.Decision](ctx, c, stepTimeout, protocol.Request{Op: protocol.OpDecide})
+	return ask[protocol.Trial](ctx, c, stepTimeout, protocol.Request{Op: protocol.OpDecide})
 }

@@ -12,24 +12,26 @@ const (
 	OpTrial Op = "trial" // Request.Trial -> Ack; a nil Trial confirms the change
 	// Request.Trial -> step.Undoable, whose targets are restored unless it has a reason against that
 	OpTakeBack Op = "take-back"
-	// -> Decision about the change that an interrupted run has not confirmed
+	// -> the Trial that an interrupted run has left, which is no longer TrialPending; the zero value without one
 	OpDecide Op = "decide"
 )
 
-// Trial is a change that a host undoes by itself if it loses the operator and does not work.
-type Trial struct {
-	Run history.Run
-	// Before has the probes that the host passed before the change, and Aims what its test pod reached.
-	Before diagnose.Probes `json:",omitempty"`
-	Aims   *diagnose.Aims  `json:",omitempty"`
-	// NeedsLogin is set if the change may lock the operator out, which only a new login rules out.
-	NeedsLogin bool `json:",omitempty"`
-	// OnlyObjects limits OpTakeBack to the objects of the API.
-	OnlyObjects bool `json:",omitempty"`
-}
+// TrialState is what becomes of a change that is not confirmed.
+type TrialState string
 
-// Decision is how a trial has ended.
-type Decision struct {
-	// Fault is why the host has taken the change back. It is empty if the change stays.
-	Fault string `json:",omitempty"`
+// States of a Trial.
+const (
+	TrialPending TrialState = "pending" // the host undoes the change when it loses the operator
+	TrialUndone  TrialState = "undone"  // the host may still be recovering
+	TrialKept    TrialState = "kept"    // the change must not or cannot be undone, and the next run tests it
+)
+
+// Trial is a change of a host that has not passed the gate. The host stores it until a run has tested the host.
+type Trial struct {
+	Run   history.Run
+	State TrialState `json:",omitempty"`
+	// Before has the probes of the host before the change.
+	Before diagnose.Probes `json:",omitempty"`
+	// OnlyObjects limits an undo to the objects of the API.
+	OnlyObjects bool `json:",omitempty"`
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,9 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
 )
@@ -33,40 +30,39 @@ func (g *Gate) Verify(ctx context.Context, failure error) error {
 	if g.before == nil || ctx.Err() != nil {
 		return failure
 	}
-	hosts := slices.Sorted(maps.Keys(g.before))
-	errs := make([]error, len(hosts))
+	var err error
 	if len(g.rejected()) == 0 {
-		var all sync.WaitGroup
-		for i, host := range hosts {
-			all.Go(func() { errs[i] = g.verify(ctx, host, failure == nil) })
-		}
-		all.Wait()
+		err = each(slices.Sorted(maps.Keys(g.before)), func(host string) error { return g.verify(ctx, host, failure == nil) })
 	}
 	if len(g.rejected()) > 0 {
 		return errors.Join(failure, errStopped)
 	}
-	return cmp.Or(failure, cmp.Or(errs...))
+	return cmp.Or(failure, err)
 }
 
+// verify rejects a host, or confirms its changes.
 func (g *Gate) verify(ctx context.Context, host string, complete bool) error {
 	p := g.hosts[host]
-	pods := slices.ContainsFunc(g.Plan.Tasks, func(t plan.Task) bool { return t.Host == host && appliesPods(t) }) &&
-		p.changed(coredns.Phase{}.Name(), addons.Phase{}.Name())
 	var v *verdict
 	var err error
 	switch {
 	case p.slots > 0:
-		v, err = g.judge(ctx, host, 0, false)
-	case pods && g.podsFailed != nil && g.before[host].Passed(health.ProbeAddons):
+		v, err = g.judge(ctx, host, 0, p.inSetup)
+	case p.changedPods() && g.podsFailed != nil && g.before[host].Passed(health.ProbeAddons):
 		v = &verdict{pods: true, findings: []*diagnose.Finding{{Says: "the step \"" + g.podsFailed.Step + "\" has failed"}}}
-	case complete && (pods || g.newNetwork && g.Inventory.Network.Proxy != inventory.NoProxy && len(g.before) == len(g.Inventory.Hosts)):
+	case p.changedPods() || complete && g.newNetwork && g.Inventory.Network.Proxy != inventory.NoProxy && len(g.before) == len(g.Inventory.Hosts):
 		g.Report("testing " + host + " after the change")
 		if v, err = g.judge(ctx, host, g.Timeout, false); v != nil {
 			v.witness, v.alsoFails, v.pods = "", "", !g.newNetwork
 		}
+	case p.inherited:
+		v, err = g.judge(ctx, host, g.Timeout, false)
 	}
-	if v != nil {
+	switch {
+	case v != nil:
 		g.reject(host, v)
+	case err == nil && (p.onTrial || p.inherited):
+		return g.endTrial(ctx, host)
 	}
 	return err
 }
@@ -81,6 +77,7 @@ func (g *Gate) hostsWith(is func(*progress) bool) []string {
 
 // Finish takes the change back where that is due. It returns the error of Verify with the findings and the state of all hosts.
 func (g *Gate) Finish(ctx context.Context, failure error) error {
+	defer g.stop(nil)
 	rejected := g.rejected()
 	if len(rejected) == 0 {
 		return failure
@@ -106,48 +103,68 @@ func (g *Gate) Finish(ctx context.Context, failure error) error {
 	var states map[string]string
 	switch {
 	case v.witness != "":
-		e.Remedy = v.witness + " fails in the same way without the change, so nothing was taken back: repair what `muster status` reports, and run the same command again"
-		g.confirmAll(ctx)
+		e.Remedy = v.witness + " fails in the same way without the change, so it stays on " + host + ": repair what `muster status` reports, and run the same command again"
+		if g.Keep == "" { // CoreDNS may be the cause on both
+			states = g.takeBack(ctx, (*progress).changedPods, func(*progress) bool { return true })
+		}
 	case g.Keep != "":
 		e.Remedy = g.Keep
 	case g.newNetwork && g.hosts[host].slots == 0:
 		e.Remedy = "the pod network can only be changed on all hosts together: `muster undo` restores the former one"
 	default:
-		states = g.takeBack(ctx)
+		states = g.takeBackFailed(ctx)
 		e.Remedy = "correct the inventory, and run `muster apply` again"
 		if slices.ContainsFunc(g.hostsWith(func(p *progress) bool { return p.passed }), func(name string) bool { return states[name] == "" }) {
 			e.Remedy += "; `muster undo` restores the hosts that still have the change"
 		}
 	}
+	g.endTrials(ctx)
 	e.Evidence = append(e.Evidence, g.stateLines(states)...)
 	return errors.Join(append(others, e)...)
 }
 
-// confirmAll keeps hosts from undoing a change for a fault that has another cause.
-func (g *Gate) confirmAll(ctx context.Context) {
-	for _, host := range g.hostsWith(func(p *progress) bool { return p.slots > 0 }) {
-		if err := g.Hosts.SetTrial(ctx, host, nil); err != nil {
-			g.Report(fmt.Sprintf("%s may undo the change by itself: %v", host, err))
+// endTrials deletes the trials once the hosts have their verdicts, so that none undoes a change for a fault that has another cause.
+func (g *Gate) endTrials(ctx context.Context) {
+	ends := func(p *progress) bool {
+		untested := p.inherited || g.Keep != "" && (p.slots > 0 || p.changedPods()) // which is left to the next run
+		return !p.settled && (p.verdict != nil || p.onTrial && !untested)
+	}
+	for _, host := range g.hostsWith(ends) {
+		if err := g.endTrial(ctx, host); err != nil && ctx.Err() == nil {
+			g.Report(err.Error())
 		}
 	}
 }
 
-// takeBack undoes the run on the hosts that have failed, and on those that were stopped in the middle of it. It returns their states.
-func (g *Gate) takeBack(ctx context.Context) map[string]string {
-	hosts := g.hostsWith(func(p *progress) bool { return p.verdict != nil || p.slots > 0 && len(p.changes) > 0 })
-	g.Report("taking the change back on " + prose.ShortList(hosts))
+// takeBackFailed undoes the run on the hosts that have failed and on those that were stopped in the middle of it, and
+// restores untested objects. It returns the states of these hosts.
+func (g *Gate) takeBackFailed(ctx context.Context) map[string]string {
+	whole := func(p *progress) bool {
+		return p.verdict != nil && !p.verdict.pods || p.slots > 0 && len(p.changes) > 0
+	}
+	states := g.takeBack(ctx, func(p *progress) bool { return whole(p) || p.changedPods() }, func(p *progress) bool { return !whole(p) })
+	if slices.ContainsFunc(slices.Collect(maps.Values(states)), func(state string) bool { return strings.HasPrefix(state, stillFails) }) {
+		g.takeBackServers(ctx, states)
+	}
+	return states
+}
+
+// takeBack undoes the run, or only its objects, on some hosts, and returns their states.
+func (g *Gate) takeBack(ctx context.Context, on, onlyObjects func(*progress) bool) map[string]string {
+	hosts := g.hostsWith(on)
+	if len(hosts) > 0 {
+		g.Report("taking the change back on " + prose.ShortList(hosts))
+	}
 	results := make([]string, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
-		all.Go(func() { results[i] = g.takeBackOn(ctx, host) })
+		objects := onlyObjects(g.hosts[host])
+		all.Go(func() { results[i] = g.takeBackOn(ctx, host, objects) })
 	}
 	all.Wait()
 	states := map[string]string{}
 	for i, host := range hosts {
 		states[host] = results[i]
-	}
-	if slices.ContainsFunc(results, func(state string) bool { return strings.HasPrefix(state, stillFails) }) {
-		g.takeBackServers(ctx, states)
 	}
 	return states
 }
@@ -161,7 +178,7 @@ func (g *Gate) takeBackServers(ctx context.Context, states map[string]string) {
 	})
 	for _, host := range passed {
 		g.Report("taking the change back on " + host)
-		states[host] = g.takeBackOn(ctx, host)
+		states[host] = g.takeBackOn(ctx, host, false)
 		if states[host] != worksAgain && !strings.HasPrefix(states[host], stillFails) {
 			return // it may be down, and the next one may have the last API server
 		}
@@ -179,14 +196,16 @@ const (
 	stillFails = "taken back, and STILL FAILS (see `muster status`): "
 )
 
-func (g *Gate) takeBackOn(ctx context.Context, host string) string {
-	v := g.hosts[host].verdict
-	u, err := g.Hosts.TakeBack(ctx, host, protocol.Trial{Run: g.Run, OnlyObjects: v != nil && v.pods})
+func (g *Gate) takeBackOn(ctx context.Context, host string, onlyObjects bool) string {
+	u, err := g.Hosts.TakeBack(ctx, host, protocol.Trial{Run: g.Run, OnlyObjects: onlyObjects})
 	switch {
 	case errtree.Has[*protocol.RemoteError](err):
 		return "NOT taken back: " + err.Error() + "; `muster undo` tries again"
 	case err != nil:
-		return "not reached; it undoes the change by itself within 6 minutes, unless it works or was rebooted"
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.hosts[host].settled = true // so that it keeps its trial
+		return "not reached; it undoes the change by itself within 4 minutes, unless it was ill before or was rebooted"
 	case len(u.Targets) == 0:
 		return "NOT taken back: " + cmp.Or(wording.NotUndoable(u), "the run has changed nothing there that could be restored")
 	}

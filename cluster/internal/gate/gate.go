@@ -5,6 +5,9 @@
 // Before the first host is disturbed, all are probed (package health). A host returns its slot when it passes what it
 // passed then. After a failure a witness, which is a host without the change, is probed with it: a probe that fails on both
 // has another cause, so the run stops and nothing is taken back.
+//
+// Until a change has passed, its host stores a protocol.Trial. If the run is interrupted, the host undoes the change. Where
+// it must not or cannot, the next run tests the host against the probes in the trial.
 package gate
 
 import (
@@ -19,14 +22,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/cluster/internal/health"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
@@ -52,6 +54,8 @@ type Config struct {
 	Probe func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error)
 	// Keep is why nothing is taken back, and what to do instead. It is empty if changes are taken back.
 	Keep string
+	// Unconfirmed has the hosts that have kept the change of an interrupted run, with their probes from before it.
+	Unconfirmed map[string]diagnose.Probes
 	// Timeout is how long a host may fail its probes after a change.
 	Timeout time.Duration
 	// Report is called with the progress.
@@ -83,6 +87,13 @@ type progress struct {
 	slots   int // that it holds
 	passed  bool
 	verdict *verdict // nil unless it has failed the gate
+
+	inSetup   bool       // one of its slots is for a change that can lock the operator out
+	objects   bool       // it may change CoreDNS or an add-on, which are tested at the end of the run
+	inherited bool       // it has the untested change of an interrupted run
+	onTrial   bool       // it may store a trial of this run
+	settled   bool       // the run has nothing more to decide about it
+	sending   sync.Mutex // keeps its trials in order
 }
 
 type change struct{ phase, step string }
@@ -90,7 +101,8 @@ type change struct{ phase, step string }
 // errStopped ends the tasks of a run when a host has to be taken back. They might wait for that host for minutes.
 var errStopped = errors.New("the run was stopped")
 
-// New returns a gate, and the context for the run. The caller passes the run's events to Event, and then calls Verify and Finish.
+// New returns a gate, and the context for the run. The caller calls Begin, passes the run's events to Event, and then calls
+// Verify and Finish.
 func New(ctx context.Context, c Config) (*Gate, context.Context) {
 	c.Inventory = c.Inventory.Indexed()
 	g := &Gate{Config: c, hosts: map[string]*progress{}, probing: make(chan struct{}, 1)}
@@ -98,8 +110,43 @@ func New(ctx context.Context, c Config) (*Gate, context.Context) {
 		g.hosts[t.Host] = &progress{}
 		g.hosts[t.About()] = &progress{}
 	}
+	for _, host := range c.Plan.Hosts() {
+		g.hosts[host].inherited = c.Unconfirmed[host] != nil && g.installed(host)
+	}
 	ctx, g.stop = context.WithCancelCause(ctx)
 	return g, ctx
+}
+
+// Begin tests what an interrupted run has left, and begins the trial of CoreDNS and the add-ons if pods is set. done returns
+// the tasks of a plan that have nothing to do. After an error the plan must not run.
+func (g *Gate) Begin(ctx context.Context, pods bool, done func(plan.Plan) map[plan.ID]bool) error {
+	if err := g.resume(ctx, done); err != nil {
+		return err
+	}
+	if len(g.rejected()) > 0 {
+		return errStopped
+	}
+	if !pods {
+		return nil
+	}
+	if err := g.measure(ctx); err != nil {
+		return err
+	}
+	for _, t := range g.Plan.Tasks {
+		if appliesPods(t) && g.installed(t.Host) {
+			g.hosts[t.Host].objects = true
+		}
+	}
+	return each(g.hostsWith(func(p *progress) bool { return p.objects }), func(host string) error { return g.updateTrial(ctx, host) })
+}
+
+// each calls do for all hosts at the same time, so that they are probed together, and returns the first error.
+func each(hosts []string, do func(host string) error) error {
+	var all errgroup.Group
+	for _, host := range hosts {
+		all.Go(func() error { return do(host) })
+	}
+	return all.Wait()
 }
 
 // Event records what the run changes.
@@ -127,8 +174,8 @@ func (g *Gate) Event(e plan.Event) {
 
 func (g *Gate) installed(host string) bool { return len(g.Facts[host].Installed) > 0 }
 
-// Measure probes all installed hosts of the plan, unless that was done before.
-func (g *Gate) Measure(ctx context.Context) error {
+// measure probes all installed hosts of the plan, unless that was done before.
+func (g *Gate) measure(ctx context.Context) error {
 	if g.measured.Load() {
 		return nil
 	}
@@ -147,6 +194,11 @@ func (g *Gate) Measure(ctx context.Context) error {
 	g.before, g.kinds = before, map[string]string{}
 	g.Timeout = max(g.Timeout, 4*time.Since(begun)) // slow hosts get longer
 	for _, name := range hosts {
+		for probe, f := range g.Unconfirmed[name] {
+			if f == nil && before[name] != nil {
+				before[name][probe] = nil
+			}
+		}
 		g.kinds[name] = g.kindOf(name)
 	}
 	g.measured.Store(true)
@@ -168,7 +220,7 @@ func (g *Gate) Kind(host string) string { return g.kinds[host] }
 
 // Enter implements plan.Gate.
 func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
-	if err := g.Measure(ctx); err != nil {
+	if err := g.measure(ctx); err != nil {
 		return err
 	}
 	if err := g.awaitCanaries(ctx); err != nil {
@@ -176,22 +228,11 @@ func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
 	}
 	host := t.About()
 	g.mu.Lock()
-	g.hosts[host].slots++
+	p := g.hosts[host]
+	p.slots++
+	p.inSetup = p.inSetup || isSetup(t.Lane)
 	g.mu.Unlock()
-	if g.Keep != "" || g.before[host] == nil {
-		return nil
-	}
-	trial := &protocol.Trial{Run: g.Run, Before: g.before[host], NeedsLogin: isSetup(t.Lane)}
-	if aims, err := health.Aims(phases.Cluster{Inventory: g.Inventory}); err == nil && g.before[host].Passed(health.ProbeAPI) && g.Inventory.Network.CNI != inventory.CustomCNI {
-		aims.DNS = nil // which depends on other hosts
-		trial.Aims = &aims
-	}
-	err := g.Hosts.SetTrial(ctx, host, trial)
-	if errtree.Has[*protocol.RemoteError](err) { // the change may be the repair of that
-		g.Report(fmt.Sprintf("%s cannot undo the change by itself if the connection is lost: %v", host, err))
-		return nil
-	}
-	return err
+	return g.updateTrial(ctx, host)
 }
 
 // Leave implements plan.Gate.
@@ -220,13 +261,11 @@ func (g *Gate) Leave(ctx context.Context, t plan.Task, failure error) error {
 	p := g.hosts[host]
 	p.slots--
 	p.passed = true
-	confirms := p.slots == 0 && g.Keep == ""
+	p.inherited = false
+	p.inSetup = p.inSetup && !isSetup(t.Lane)
 	g.mu.Unlock()
 	g.Report(host + " passes the probes that it passed before")
-	if confirms {
-		return g.Hosts.SetTrial(ctx, host, nil)
-	}
-	return nil
+	return g.updateTrial(ctx, host)
 }
 
 func (g *Gate) reject(host string, v *verdict) {

@@ -33,10 +33,18 @@ type world struct {
 	servers bool
 	// mixed makes the first host a control plane, in a lane of its own.
 	mixed bool
+	// full reports whether a host has no room for the test pod. It may be nil.
+	full func(w *world, host string) bool
+	// interrupts reports whether the run is interrupted before a round of probes. It may be nil.
+	interrupts func(w *world) bool
+	// pods replaces the tasks with one that changes CoreDNS through the first host.
+	pods bool
+	// cancel interrupts the run.
+	cancel context.CancelFunc
 
 	mu              sync.Mutex
 	changed, undone []string
-	unconfirmed     map[string]bool
+	unconfirmed     map[string]protocol.Trial
 	most            int // hosts that were unconfirmed at once
 }
 
@@ -49,13 +57,16 @@ func (w *world) SetTrial(_ context.Context, host string, t *protocol.Trial) erro
 	defer w.mu.Unlock()
 	delete(w.unconfirmed, host)
 	if t != nil {
-		w.unconfirmed[host] = true
+		w.unconfirmed[host] = *t
 	}
 	w.most = max(w.most, len(w.unconfirmed))
 	return nil
 }
 
-func (w *world) TakeBack(_ context.Context, host string, _ protocol.Trial) (step.Undoable, error) {
+func (w *world) TakeBack(ctx context.Context, host string, _ protocol.Trial) (step.Undoable, error) {
+	if ctx.Err() != nil {
+		return step.Undoable{}, ctx.Err()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.unconfirmed, host)
@@ -68,9 +79,15 @@ func (*world) TryLogin(context.Context, string) error { return nil }
 func (w *world) probe(_ context.Context, hosts []string, _ string) (map[string]diagnose.Probes, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.interrupts != nil && w.interrupts(w) {
+		w.cancel()
+	}
 	all := map[string]diagnose.Probes{}
 	for _, h := range hosts {
-		all[h] = diagnose.Probes{health.ProbeAPI: nil}
+		all[h] = diagnose.Probes{health.ProbeAPI: nil, health.ProbeAdmission: nil}
+		if w.full != nil && w.full(w, h) {
+			all[h][health.ProbeAdmission] = diagnose.About("", "kubelet-untested", "no room")
+		}
 		if w.fails(w, h) {
 			all[h][health.ProbeAPI] = diagnose.About("", "pod-api", "no API")
 		}
@@ -83,7 +100,10 @@ type machine struct {
 	name string
 }
 
-func (m machine) Apply(_ context.Context, steps step.List, _ bool, each func(step.Event)) error {
+func (m machine) Apply(ctx context.Context, steps step.List, _ bool, each func(step.Event)) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	time.Sleep(time.Second) // on the clock of synctest, so that hosts with slots overlap
 	each(step.Event{Text: steps[0].String(), State: step.Started})
 	m.mu.Lock()
@@ -94,7 +114,11 @@ func (m machine) Apply(_ context.Context, steps step.List, _ bool, each func(ste
 
 // run returns the error with its evidence and remedy.
 func (w *world) run(ctx context.Context) string {
-	w.unconfirmed = map[string]bool{}
+	ctx, w.cancel = context.WithCancel(ctx)
+	defer w.cancel()
+	if w.unconfirmed == nil {
+		w.unconfirmed = map[string]protocol.Trial{}
+	}
 	c := gate.Config{Facts: map[string]facts.Facts{}, Hosts: w, Probe: w.probe, Keep: w.keep, Timeout: time.Minute, Report: func(string) {}}
 	c.Plan.Slots = map[plan.Lane]plan.Slots{plan.Workers: {Max: 5}}
 	for i := range 20 {
@@ -115,10 +139,27 @@ func (w *world) run(ctx context.Context) string {
 		c.Inventory.Hosts[0].Roles = []inventory.Role{inventory.ControlPlane}
 	}
 	c.Inventory.Network.Services = []netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")}
+	if w.pods {
+		c.Plan.Tasks = []plan.Task{{Host: "w-00", Phase: "coredns", Steps: step.List{step.Object{Name: "coredns"}}}}
+	}
+	finished := map[plan.ID]bool{}
+	for i, t := range c.Plan.Tasks {
+		finished[t.ID()] = w.has(t.Host)
+		c.Plan.Tasks[i].Disrupts = t.Disrupts && !w.has(t.Host)
+	}
+	c.Unconfirmed = map[string]diagnose.Probes{}
+	for host, t := range w.unconfirmed {
+		c.Unconfirmed[host] = t.Before
+	}
 	g, running := gate.New(ctx, c)
 	runner := plan.Runner{Gate: g, Events: g.Event, Agent: func(_ context.Context, host string) (plan.Agent, error) { return machine{w, host}, nil }}
-	_, err := runner.Run(running, c.Plan)
-	err = g.Finish(ctx, g.Verify(ctx, err))
+	runner.Done = finished
+	err := g.Begin(ctx, w.pods, func(plan.Plan) map[plan.ID]bool { return finished })
+	if err == nil {
+		_, err = runner.Run(running, c.Plan)
+		err = g.Verify(ctx, err)
+	}
+	err = g.Finish(ctx, err)
 	if failed, is := errors.AsType[*plan.Error](err); is {
 		return fmt.Sprint(err, failed.Evidence, failed.Remedy)
 	}
@@ -136,7 +177,7 @@ func TestGate(t *testing.T) {
 		"or one of its kind":               {&world{fails: func(w *world, h string) bool { return w.has(h) && h >= "w-10" }}, 11, 5, "w-10", "5 more: changed, and passed"},
 		"a host that was ill passes":       {&world{fails: func(_ *world, h string) bool { return h == "w-00" }}, 20, 5, "", "<nil>"},
 		"another cause takes nothing back": {&world{fails: func(w *world, _ string) bool { return len(w.changed) > 0 }}, 1, 1, "", "w-19 fails in the same way"},
-		"the failed state is kept":         {&world{fails: (*world).has, keep: "it is kept"}, 1, 0, "", "it is kept"},
+		"the failed state is kept":         {&world{fails: (*world).has, keep: "it is kept"}, 1, 1, "", "it is kept"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -186,6 +227,64 @@ func TestAHarmfulLeaderIsTakenBack(t *testing.T) {
 		w := &world{servers: true, fails: func(w *world, _ string) bool { return len(w.changed) == 3 && w.has("w-00") }}
 		if says := w.run(t.Context()); !strings.Contains(says, "w-00, w-01, w-02: taken back, and works again") {
 			t.Errorf("undone %q: %s", w.undone, says)
+		}
+	})
+}
+
+// The last worker is full from the start, and the change leaves no room on the first one.
+func TestAWitnessHasPassedTheProbeBefore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: func(*world, string) bool { return false }, full: func(w *world, h string) bool { return h == "w-19" || w.has(h) }}
+		if says := w.run(t.Context()); !slices.Equal(w.undone, []string{"w-00"}) {
+			t.Errorf("undone %q: %s", w.undone, says)
+		}
+	})
+}
+
+func afterTheChange(w *world) bool { return len(w.changed) > 0 }
+
+func TestAnInterruptedRunLeavesATrial(t *testing.T) {
+	ill := func(_ *world, h string) bool { return h == "w-00" }
+	for name, c := range map[string]struct {
+		world *world
+		state protocol.TrialState
+	}{
+		"a harmful change is undone":      {&world{fails: (*world).has}, protocol.TrialPending},
+		"and one of CoreDNS":              {&world{fails: (*world).has, pods: true}, protocol.TrialPending},
+		"an ill host keeps the change":    {&world{fails: ill}, protocol.TrialKept},
+		"so does each host of an upgrade": {&world{fails: (*world).has, keep: "it is kept"}, protocol.TrialKept},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := c.world
+				w.interrupts = afterTheChange
+				says := w.run(t.Context())
+				if got := w.unconfirmed["w-00"]; got.State != c.state || got.OnlyObjects != w.pods || len(w.unconfirmed) != 1 {
+					t.Errorf("the trials are %+v: %s", w.unconfirmed, says)
+				}
+			})
+		})
+	}
+}
+
+func TestARepeatedRunStopsAtTheHostThatKeptTheChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: (*world).has, keep: "it is kept", interrupts: afterTheChange}
+		w.run(t.Context())
+		w.interrupts = nil
+		if says := w.run(t.Context()); len(w.changed) != 1 || len(w.unconfirmed) > 0 || !strings.HasPrefix(says, "w-00: health:") {
+			t.Errorf("changed %q, unconfirmed %v: %s", w.changed, w.unconfirmed, says)
+		}
+	})
+}
+
+func TestARepeatedRunCompletesAGoodChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: func(*world, string) bool { return false }, keep: "it is kept", interrupts: afterTheChange}
+		w.run(t.Context())
+		w.interrupts = nil
+		if says := w.run(t.Context()); len(w.changed) != 20 || len(w.unconfirmed) > 0 || says != "<nil>" {
+			t.Errorf("changed %q, unconfirmed %v: %s", w.changed, w.unconfirmed, says)
 		}
 	})
 }

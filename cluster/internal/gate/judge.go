@@ -13,7 +13,9 @@ import (
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/controlplane"
+	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/kubelet"
 )
@@ -103,7 +105,7 @@ func (g *Gate) witness(tested []string) string {
 	found := ""
 	for _, h := range slices.Backward(g.Inventory.Hosts) {
 		before, p := g.before[h.Name], g.hosts[h.Name]
-		if !before.Passed(health.ProbeAPI) || p.slots > 0 || slices.Contains(tested, h.Name) {
+		if !before.Passed(health.ProbeAPI) || p.slots > 0 || p.inherited || slices.Contains(tested, h.Name) {
 			continue
 		}
 		if !p.passed {
@@ -176,17 +178,29 @@ func (g *Gate) compare(host string, r *round) *verdict {
 	v.findings = slices.CompactFunc(v.findings, func(a, b *diagnose.Finding) bool { return a.Says == b.Says })
 
 	other := r.results[r.witness]
-	own := slices.ContainsFunc(failed, func(probe string) bool { return other[probe] == nil || probe == health.ProbePeers })
+	shared := other.Regressions(g.before[r.witness])
+	own := slices.ContainsFunc(failed, func(probe string) bool { return !slices.Contains(shared, probe) || probe == health.ProbePeers })
 	serves := g.has(host, inventory.ControlPlane) || g.has(host, inventory.Etcd)
 	breaksOthers := serves && (changedAPI || !other.Passed(health.ProbePod))
 	switch {
 	case own || breaksOthers:
 	case g.hosts[r.witness].passed:
 		v.alsoFails = r.witness
-	default:
+	case g.hosts[r.witness].lacks(p):
 		v.witness = r.witness
 	}
 	return v
+}
+
+// lacks reports whether the run has changed nothing on a host that it has changed on another one. The host may have taken
+// a slot since it became the witness, and one that was down is changed without a slot.
+func (p *progress) lacks(other *progress) bool {
+	return p.slots == 0 && !slices.ContainsFunc(other.changes, func(c change) bool { return p.changed(c.phase) })
+}
+
+// changedPods reports whether the host has changed CoreDNS or an add-on, and the run has not tested that.
+func (p *progress) changedPods() bool {
+	return p.objects && !p.settled && p.changed(coredns.Phase{}.Name(), addons.Phase{}.Name())
 }
 
 func (p *progress) changed(phases ...string) bool {

@@ -42,7 +42,7 @@ func serve(ctx context.Context, _ []string, in io.Reader, out io.Writer) error {
 // trial runs as a transient unit while a change is not confirmed.
 func trial(ctx context.Context, args []string, _ io.Reader, out io.Writer) error {
 	if len(args) != 1 {
-		return errors.New("usage: muster-node trial NAME")
+		return errors.New("usage: muster-node trial RUN")
 	}
 	a, err := newAgent()
 	if err != nil {
