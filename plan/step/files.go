@@ -120,13 +120,37 @@ func (f Files) Done(ctx context.Context, h *host.Host) (bool, error) {
 	return true, nil
 }
 
-// Do saves the state of a path before it writes there, and forgets it once it is restored.
+// Do saves the state of a path before it writes there, and forgets it once it is restored. If a program of the host
+// refuses the new files, all get their previous content again.
 func (f Files) Do(ctx context.Context, h *host.Host) error {
+	ctx = context.WithoutCancel(ctx) // files that are written but not validated would count as done
+	changed, errChanges := f.changes(ctx, h)
 	former, err := f.saveFormer(h)
-	if err != nil {
+	if err = cmp.Or(err, errChanges); err != nil {
 		return err
 	}
-	for _, s := range f.steps(former) {
+	changed = slices.DeleteFunc(changed, func(c change) bool { return c.Kind != TargetFile })
+	validations := validationsOf(ctx, h, changed)
+	steps := f.steps(former)
+	if err := writeAll(ctx, h, steps); err != nil {
+		return err
+	}
+	if err := validate(ctx, h, validations); err != nil {
+		var back List
+		for _, c := range changed {
+			back = append(back, c.back)
+		}
+		return errors.Join(err, writeAll(ctx, h, back))
+	}
+	for _, s := range steps {
+		NoteWritten(h, s)
+	}
+	maps.DeleteFunc(former, func(name string, _ List) bool { return !f.has(name) })
+	return writeFormerFiles(h, former)
+}
+
+func writeAll(ctx context.Context, h *host.Host, steps List) error {
+	for _, s := range steps {
 		done, err := s.Done(ctx, h)
 		if err == nil && !done {
 			relabel := Relabel(h, s)
@@ -135,10 +159,8 @@ func (f Files) Do(ctx context.Context, h *host.Host) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
-		NoteWritten(h, s)
 	}
-	maps.DeleteFunc(former, func(name string, _ List) bool { return !f.has(name) })
-	return writeFormerFiles(h, former)
+	return nil
 }
 
 func (f Files) saveFormer(h *host.Host) (map[string]List, error) {

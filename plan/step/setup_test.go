@@ -3,7 +3,10 @@
 package step_test
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"io/fs"
 	"strings"
 	"testing"
 
@@ -64,4 +67,44 @@ func TestPrunedLeavesOthers(t *testing.T) {
 	w.API.Add(kube.RuntimeClasses+"/nvidia", "handler: nvidia")
 	w.API.Add(kube.RuntimeClasses+"/crun", `metadata: {labels: {muster/pruned: "true"}}`)
 	done(t, w, step.Pruned{Path: kube.RuntimeClasses, Wanted: []string{"crun"}}, true)
+}
+
+// sshd refuses a misspelt keyword in any of its files.
+func withSSHD(w world) {
+	w.Write("/usr/sbin/sshd", 0o755, "")
+	w.Exec.Programs["sshd"] = func(context.Context, io.Reader, []string) (string, error) {
+		if w.Exists(sshdDropIn) && strings.Contains(w.Read(sshdDropIn), "Prot") {
+			return "Bad configuration option: Prot", steptest.ExitError(255)
+		}
+		return "", nil
+	}
+}
+
+const sshdDropIn = "/etc/ssh/sshd_config.d/a.conf"
+
+func sshdFiles(mode fs.FileMode, text string) step.Files {
+	return step.Files{All: []step.File{{Path: "/etc/other", Mode: 0o644, Data: text}, {Path: sshdDropIn, Mode: mode, Data: text}}}
+}
+
+func TestAFileThatFailsAtTheNextBootIsRestored(t *testing.T) {
+	for _, mode := range []fs.FileMode{0o644, 0o600} {
+		w := steptest.New(t)
+		withSSHD(w)
+		execute(w, sshdFiles(mode, "Port 22"))
+		before := w.Tree()
+		err := sshdFiles(mode, "Prot 22").Do(t.Context(), w.Host)
+		if err == nil || !strings.Contains(err.Error(), sshdDropIn) || strings.Contains(err.Error(), "Prot") != (mode == 0o644) {
+			t.Errorf("mode %o: the error is %v", mode, err)
+		}
+		if after := w.Tree(); after != before {
+			t.Errorf("mode %o: the files are\n%s\nwant\n%s", mode, after, before)
+		}
+	}
+}
+
+func TestAConfigurationThatFailedBeforeCanBeChanged(t *testing.T) {
+	w := steptest.New(t)
+	withSSHD(w)
+	w.Write(sshdDropIn, 0o644, "Prot 22")
+	converge(t, w, sshdFiles(0o644, "Prot 23"))
 }
