@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -80,6 +81,9 @@ func TestHealth(t *testing.T) {
 	t.Run("plan fails as apply would", c.refusedPlan)
 	t.Run("muster is killed", c.undoneWithoutOperator)
 	t.Run("muster is killed and run again", c.repeatedAtOnce)
+	t.Run("Ctrl-C and the same command", c.repeatedAfterCtrlC)
+	t.Run("a full node is no witness", c.fullWitness)
+	t.Run("files for the next boot", c.invalidAtBoot)
 	t.Run("CoreDNS is taken back", c.harmfulCorefile)
 	for _, d := range knownDamages() {
 		t.Run(d.name, func(t *testing.T) { c.damage(t, d) })
@@ -97,7 +101,10 @@ func TestShortCampaign(t *testing.T) {
 	c.draw(t, 1, 3, 0)
 	c.draw(t, 2, 2, 0)
 	c.addSecondWorker(t)
-	c.harm(t, harmfulChange{yaml: "scheduler: {extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]}"})
+	c.harm(t, harmfulChange{
+		yaml:  "scheduler: {extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]}",
+		first: &interruption{after: atFailure, signal: syscall.SIGINT},
+	})
 }
 
 // draw runs numbered subtests. A seed always has the same order, so -run can repeat one of them.
@@ -119,7 +126,9 @@ func (c *campaign) draw(t *testing.T, seed uint64, faults, changes int) {
 		c.addSecondWorker(t)
 	}
 	all := harmfulChanges()
+	moments := rand.New(rand.NewPCG(seed, 2))
 	for i, k := range rand.New(rand.NewPCG(seed, 1)).Perm(len(all))[:min(changes, len(all))] {
+		all[k].first = drawInterruption(moments)
 		run(fmt.Sprintf("change %02d %s%s", i, all[k].yaml, all[k].dropIn), func(t *testing.T) { c.harm(t, all[k]) })
 	}
 }

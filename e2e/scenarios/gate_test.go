@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -88,7 +89,7 @@ func (c *campaign) killedAtTheGate(t *testing.T) (restore func()) {
 	restore = c.keepInventory(t)
 	dropIn := c.fileWith(t, "version = 3\n[plugins.\"io.containerd.cri.v1.runtime\"]\ndrain_exec_sync_io_timeout = \"never\"\n")
 	c.edit(t, "- name: w-1\n", fmt.Sprintf("- name: w-1\n    containerd: {dropIns: [%q]}\n", dropIn))
-	r := c.runUntil(t, "does not pass its health probes", func(p *os.Process) { _ = p.Kill() }, "muster", "apply")
+	r := c.runUntil(t, atFailure, func(p *os.Process) { _ = p.Kill() }, "muster", "apply")
 	if r.code != -1 {
 		restore()
 		t.Fatalf("muster has ended by itself: %s", r)
@@ -122,8 +123,60 @@ func (c *campaign) harmfulCorefile(t *testing.T) {
 	c.kubectl(t, "-n", "kube-system", "create", "configmap", "harmful", "--from-literal=a.override=template IN ANY kube-system.svc.cluster.local {\nrcode NXDOMAIN\n}")
 	restore := c.keepInventory(t)
 	c.edit(t, "\nhosts:\n", "\ndns: {configMap: harmful}\nhosts:\n")
+	c.applyInterrupted(t, interruption{after: "after the change", signal: syscall.SIGINT})
 	c.exits(t, 5, "taken back, and works again", "apply")
 	restore()
+	c.muster(t, "apply", "--yes")
+}
+
+// repeatedAfterCtrlC has a change that only a pod of the API notices.
+func (c *campaign) repeatedAfterCtrlC(t *testing.T) {
+	c.harm(t, harmfulChange{yaml: "kubelet: {clusterDNS: [10.96.0.99]}", first: &interruption{after: atFailure, signal: syscall.SIGINT}})
+}
+
+// fullWitness leaves no room on w-2, while the nodes without the change never had any.
+func (c *campaign) fullWitness(t *testing.T) {
+	defer c.muster(t, "apply", "--yes")
+	defer c.keepInventory(t)()
+	c.kubectl(t, "create", "deployment", "filler", "--image="+c.image, "--replicas=0")
+	defer c.kubectl(t, "delete", "deployment", "filler")
+	c.kubectl(t, "patch", "deployment", "filler", "-p", `{"spec": {"replicas": 1, "template": {"spec": {"nodeName": "w-2"}}}}`)
+	c.kubectl(t, "rollout", "status", "deployment/filler")
+	for _, node := range []string{"cp-1", "w-1"} {
+		c.kubectl(t, "run", "filler-"+node, "--image="+c.image, `--overrides={"spec": {"nodeName": "`+node+`"}}`)
+		defer c.kubectl(t, "delete", "pod", "filler-"+node, "--now")
+	}
+	for _, node := range []string{"cp-1", "w-1"} {
+		pods := strings.Fields(c.kubectl(t, "get", "pods", "-A", "-o", "name", "--field-selector", "spec.nodeName="+node+",status.phase!=Failed"))
+		c.edit(t, "- name: "+node+"\n", fmt.Sprintf("- name: %s\n    kubelet: {maxPods: %d}\n", node, len(pods)+1))
+	}
+	c.muster(t, "apply")
+	for _, node := range []string{"cp-1", "w-1"} {
+		c.kubectl(t, "run", "last-"+node, "--image="+c.image, `--overrides={"spec": {"nodeName": "`+node+`"}}`)
+		defer c.kubectl(t, "delete", "pod", "last-"+node, "--now")
+		c.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "pod/last-"+node)
+	}
+	c.edit(t, "- name: w-2\n", "- name: w-2\n    kubelet: {maxPods: 1}\n")
+	c.exits(t, 5, "w-2: taken back, and works again", "apply")
+}
+
+// invalidAtBoot has files that no running service reads.
+func (c *campaign) invalidAtBoot(t *testing.T) {
+	for path, content := range map[string]string{
+		"/etc/ssh/sshd_config.d/typo.conf":   "PasswordAuthentification no\n",
+		"/etc/fstab":                         "UUID=0000 /mnt ext4 defaults 0 2\n",
+		"/etc/systemd/system/broken.service": "[Service]\nExecStrat=/bin/true\n",
+	} {
+		state := "cat " + path + " 2>&1; true"
+		before := c.on(t, "w-1", state)
+		restore := c.keepInventory(t)
+		c.edit(t, "\nhosts:\n", fmt.Sprintf("\nfiles: [{path: %s, content: %q}]\nhosts:\n", path, content))
+		c.exits(t, 5, "next boot", "apply")
+		restore()
+		if now := c.on(t, "w-1", state); now != before {
+			t.Errorf("%s has %q instead of %q", path, now, before)
+		}
+	}
 	c.muster(t, "apply", "--yes")
 }
 

@@ -6,9 +6,11 @@ package scenarios
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -17,6 +19,44 @@ import (
 type harmfulChange struct {
 	yaml   string
 	dropIn string // of containerd
+	// first is how a first run of the change is interrupted, after which the same command is repeated. It may be nil.
+	first *interruption
+}
+
+// interruption is a signal to muster, some time after it has printed a text.
+type interruption struct {
+	after  string
+	delay  time.Duration
+	signal syscall.Signal
+}
+
+// Lines of muster that precede the change of the first host, its failed probes, and its undo.
+const (
+	beforeChange = "before the change"
+	atFailure    = "does not pass its health probes"
+	atUndo       = "taking the change back"
+)
+
+// drawInterruption returns nil for one change in three.
+func drawInterruption(random *rand.Rand) *interruption {
+	if random.IntN(3) == 0 {
+		return nil
+	}
+	moments := []interruption{{after: beforeChange, delay: 40 * time.Second}, {after: atFailure, delay: 20 * time.Second}, {after: atUndo, delay: 10 * time.Second}}
+	i := moments[random.IntN(len(moments))]
+	i.delay = time.Duration(random.Int64N(int64(i.delay)))
+	i.signal = []syscall.Signal{syscall.SIGINT, syscall.SIGKILL}[random.IntN(2)]
+	return &i
+}
+
+// applyInterrupted runs `muster apply`, which may end before the signal.
+func (c *campaign) applyInterrupted(t *testing.T, i interruption) result {
+	send := func(p *os.Process) {
+		time.AfterFunc(i.delay, func() { _ = p.Signal(i.signal) })
+	}
+	r := c.runUntil(t, i.after, send, "muster", "apply", "--yes")
+	t.Logf("%s, %s after %q: %s", i.signal, i.delay, i.after, r)
+	return r
 }
 
 // noNodeAllowed has the scheduler reject all nodes for all pods.
@@ -43,6 +83,7 @@ func harmfulChanges() []harmfulChange {
 	add("scheduler: {%s}", noNodeAllowed, "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
 	add("sysctl: {%s}", "user.max_net_namespaces: 0", "user.max_pid_namespaces: 0", "user.max_ipc_namespaces: 0", "fs.mount-max: 10", "net.ipv4.ip_default_ttl: 1")
 	add("files: [{%s}]", `path: /root/.ssh/authorized_keys, content: "none"`, `path: /etc/hosts.deny, content: "ALL: ALL\n"`,
+		`path: /etc/ssh/sshd_config.d/typo.conf, content: "PasswordAuthentification no\n"`,
 		`path: /etc/cni/net.d/00-a.conflist, content: '{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}'`)
 	const images, runtime = `[plugins."io.containerd.cri.v1.images"`, `[plugins."io.containerd.cri.v1.runtime"`
 	for _, text := range []string{
@@ -73,6 +114,9 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	if r := c.run(t, "muster", "", "inventory", "check"); r.code != 0 {
 		t.Errorf("the change is not valid: %s", r)
 	}
+	if change.first != nil {
+		c.applyInterrupted(t, *change.first)
+	}
 	r := c.run(t, "muster", "", "apply", "--yes")
 	t.Log(r)
 	must(t, os.WriteFile(c.inventory, []byte(former), 0o600))
@@ -88,10 +132,13 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 		c.broken = true
 		t.Fatalf("the cluster is left broken: %v", err)
 	}
+	for _, node := range c.nodes {
+		c.on(t, node, "/usr/sbin/sshd -t") // which the judge would notice only after a reboot
+	}
 	switch {
 	case r.code == 0:
 		c.count(t, 1, "harmless")
-	case strings.Contains(r.stderr, "taking the change back"):
+	case strings.Contains(r.stderr, atUndo):
 		c.count(t, 1, "taken back")
 	default:
 		c.count(t, 1, "refused")
