@@ -84,6 +84,13 @@ func referredFiles(a *backup.Archive, inv inventory.Inventory) ([]inventory.Text
 			all = append(all, inventory.TextFile{Path: a.Path, Text: string(files.Contents[files.Attachments[i]])})
 		}
 	}
+	public := make(map[string]bool)
+	for i, a := range inv.Attachments() {
+		public[a.Path] = public[a.Path] || slices.Contains(files.Public, i)
+	}
+	for i, f := range all {
+		all[i].Private = !public[f.Path]
+	}
 	return slices.DeleteFunc(all, func(f inventory.TextFile) bool { return f.Path == "" || f.Text == "" }), nil
 }
 
@@ -99,7 +106,7 @@ func (c *Cluster) extractReferred(f inventory.TextFile, path string) error {
 		return nil
 	}
 	name := fmt.Sprintf("restored-%.6x", sha256.Sum256([]byte(f.Text)))
-	if err := atomicfile.Write(filepath.Join(dir, name), 0o600, []byte(f.Text)); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, name), sourceMode(f), []byte(f.Text)); err != nil {
 		return err
 	}
 	c.emit(EventAchieved, fmt.Sprintf("wrote %s instead of %s (%v): to use it, write %s there in %s", filepath.Join(dir, name), f.Path, refused, name, path))
@@ -137,7 +144,15 @@ func createBelow(dir string, f inventory.TextFile, reserved string) (created boo
 		return false, err
 	}
 	_, err = file.WriteString(f.Text)
-	return true, errors.Join(err, file.Sync(), file.Close())
+	return true, errors.Join(err, file.Chmod(sourceMode(f)), file.Sync(), file.Close())
+}
+
+// sourceMode returns the mode of an extracted file, from which that of its copy on the hosts may follow.
+func sourceMode(f inventory.TextFile) fs.FileMode {
+	if f.Private {
+		return 0o600
+	}
+	return 0o644
 }
 
 // localUses describes the files and variables of this computer that an inventory has muster write

@@ -143,3 +143,22 @@ ssh: {knownHosts: ~/.profile}, hosts: [{name: cp-1, address: 192.0.2.1, roles: [
 		t.Error(&out)
 	}
 }
+
+func TestExtractedSourcesGiveTheSameModes(t *testing.T) {
+	cert, key := authority(t)
+	a := archiveOf(t, "demo", map[string][]byte{
+		phases.PKI(pki.Kubernetes.CertFile()): cert, phases.PKI(pki.Kubernetes.KeyFile()): key,
+		templates.InventoryFilesPath: []byte(`{"attachments": [0, 0], "contents": ["YQ=="], "public": [1]}`),
+		templates.InventoryPath: []byte(`{apiVersion: muster/v1, cluster: demo, kubernetes: 1.36.3, files: [{path: /a, from: token}, {path: /b, from: hosts}],
+hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]}`),
+	})
+	dir := t.TempDir()
+	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), Kubeconfig{Path: filepath.Join(dir, "config")}, func(Event) {}); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]os.FileMode{"token": 0o600, "hosts": 0o644} {
+		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode() != want {
+			t.Errorf("%s: %v, %v", name, info, err)
+		}
+	}
+}

@@ -35,6 +35,8 @@ type OIDC struct {
 type TextFile struct {
 	Path string
 	Text string // empty if the inventory was read by Parse, which reads no other file
+	// Private is as in Attachment.
+	Private bool
 }
 
 // Warning returns why the claim for names is unsafe with the provider, or "". Entra ID sends no email_verified,
@@ -97,7 +99,7 @@ func (r *reader) textFile(v value, problem func(text []byte) (problem, hint stri
 	if wrong, hint := problem(data); wrong != "" {
 		r.fault(v.path, hint, "%s %s", f.Path, wrong)
 	}
-	f.Text = string(data)
+	f.Text, f.Private = string(data), r.isPrivate(f.Path)
 	return f
 }
 

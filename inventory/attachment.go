@@ -13,6 +13,14 @@ import (
 type Attachment struct {
 	Path string
 	Text string // empty if the inventory was read by Parse, which reads no other file
+	// Private is set if not all users can read the file, or one of the files of a directory. Plans do not show its content.
+	Private bool
+}
+
+// isPrivate reports whether a file, relative to the inventory, is one that not all users can read.
+func (r *reader) isPrivate(name string) bool {
+	info, err := os.Stat(inDir(r.dir, name))
+	return err == nil && info.Mode()&0o004 == 0
 }
 
 // MarshalYAML returns the path.
@@ -75,6 +83,7 @@ func (r *reader) attachment(v value, problem func(text []byte) (problem, hint st
 	if a.Text == "" {
 		return a
 	}
+	a.Private = r.isPrivate(a.Path)
 	if wrong, hint := problem([]byte(a.Text)); wrong != "" {
 		r.fault(v.path, hint, "%s %s", a.Path, wrong)
 	}

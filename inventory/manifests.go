@@ -17,7 +17,7 @@ func (r *reader) manifests(v value) (all []Attachment) {
 	r.list(v, func(v value) {
 		name := r.beside(v, follow(v.node).Value)
 		if info, err := os.Stat(inDir(r.dir, name)); r.dir != "" && name != "" && err == nil && info.IsDir() {
-			all = append(all, Attachment{Path: path.Clean(name), Text: r.directory(v, name)})
+			all = append(all, r.directory(v, name))
 		} else {
 			all = append(all, r.attachment(v, manifestParts))
 		}
@@ -26,11 +26,12 @@ func (r *reader) manifests(v value) (all []Attachment) {
 }
 
 // directory reads the files that `kubectl apply -f` would.
-func (r *reader) directory(v value, dir string) string {
+func (r *reader) directory(v value, dir string) Attachment {
+	a := Attachment{Path: path.Clean(dir)}
 	entries, err := os.ReadDir(inDir(r.dir, dir))
 	if err != nil {
 		r.fault(v.path, "", "%v", err)
-		return ""
+		return a
 	}
 	var parts []textfile.Part
 	size := 0
@@ -41,20 +42,21 @@ func (r *reader) directory(v value, dir string) string {
 			continue
 		}
 		text := r.readAttachment(v, name)
+		a.Private = a.Private || r.isPrivate(name)
 		parts = append(parts, textfile.Part{Name: e.Name(), Text: text})
 		size += len(textfile.Join(parts[len(parts)-1:]))
 		if size > maxAttachment {
 			r.fault(v.path, "split the directory", "the files of %s are larger than %d MiB", dir, maxAttachment>>20)
-			return ""
+			return a
 		}
 	}
-	text := textfile.Join(parts)
+	a.Text = textfile.Join(parts)
 	if len(parts) == 0 {
 		r.fault(v.path, "subdirectories are not read: list each one", "%s has no .yaml, .yml or .json file with content", dir)
-	} else if wrong, hint := manifestParts([]byte(text)); wrong != "" {
+	} else if wrong, hint := manifestParts([]byte(a.Text)); wrong != "" {
 		r.fault(v.path, hint, "%s %s", dir, wrong)
 	}
-	return text
+	return a
 }
 
 // manifestParts is manifest for a file or a directory. Encrypted files are checked when they are decrypted.

@@ -28,9 +28,30 @@ type Setup struct {
 // HostFile is a text file on a host, which belongs to root. It has one of Content and From.
 type HostFile struct {
 	Path    string     `yaml:"path"`
-	Mode    FileMode   `yaml:"mode"`
+	Mode    FileMode   `yaml:"mode,omitempty"` // 0 if it is not given; see Permissions
 	Content string     `yaml:"content,omitempty"`
 	From    Attachment `yaml:"from,omitempty"`
+}
+
+// Permissions returns Mode. Without one, only root can read a file whose source is private.
+func (f HostFile) Permissions() fs.FileMode {
+	switch {
+	case f.Mode != 0:
+		return fs.FileMode(f.Mode)
+	case f.From.Private:
+		return 0o600
+	}
+	return 0o644
+}
+
+// GivesMode reports whether the mode of a file on the hosts follows from that of this source. A copy of the inventory
+// has to record whether such a source is private.
+func (i Inventory) GivesMode(source string) bool {
+	uses := func(s Setup) bool {
+		return slices.ContainsFunc(s.Files, func(f HostFile) bool { return f.Mode == 0 && f.From.Path == source })
+	}
+	return uses(i.Settings.Setup) || slices.ContainsFunc(i.Listed(), func(h Host) bool { return uses(h.Setup) }) ||
+		slices.ContainsFunc(i.Pools, func(p Pool) bool { return uses(p.Template.Setup) })
 }
 
 // FileMode has the permissions of a file.
@@ -134,7 +155,7 @@ func nested(a, b string) bool {
 }
 
 func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
-	f := HostFile{Mode: 0o644}
+	var f HostFile
 	r.mapping(v, map[string]func(value){
 		"path": func(v value) { f.Path = r.lastingPath(v) },
 		"from": func(v value) { f.From = r.attachment(v, smallText) },

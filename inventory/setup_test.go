@@ -4,6 +4,7 @@ package inventory_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -87,5 +88,25 @@ func TestRangeLeavesContentAlone(t *testing.T) {
 	inv, err := parseWithFile(t, `- {name: "w-[1-2]", address: 10.0.0.2-10.0.0.3, roles: [worker], files: [{path: /a, content: "tty[1-2]"}]}`, "")
 	if err != nil || inv.Hosts[2].Setup.Files[0].Content != "tty[1-2]" {
 		t.Errorf("%v, %v", inv.Hosts, err)
+	}
+}
+
+func TestAFileIsAsPrivateAsItsSource(t *testing.T) {
+	dir := t.TempDir()
+	for name, mode := range map[string]os.FileMode{"private": 0o640, "public": 0o644} {
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), []byte(name), mode), os.Chmod(filepath.Join(dir, name), mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	inv, err := inventory.ParseIn(strings.NewReader(`{apiVersion: muster/v1, cluster: a, kubernetes: 1.36.3,
+hosts: [{name: cp, address: 10.0.0.1, roles: [control-plane, etcd]}],
+files: [{path: /a, from: private}, {path: /b, from: public}, {path: /c, from: private, mode: 0644}, {path: /d, content: d}]}`), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []os.FileMode{0o600, 0o644, 0o644, 0o644} {
+		if f := inv.Settings.Setup.Files[i]; f.Permissions() != want {
+			t.Errorf("%s has the mode %o, want %o", f.Path, f.Permissions(), want)
+		}
 	}
 }

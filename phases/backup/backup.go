@@ -59,6 +59,8 @@ type InventoryFiles struct {
 	// Attachments has an index of Contents for each of inventory.Inventory.Attachments.
 	Attachments []int    `json:"attachments,omitempty"`
 	Contents    [][]byte `json:"contents,omitempty"`
+	// Public has the indexes in Attachments of the sources that give a file on the hosts the mode 0644.
+	Public []int `json:"public,omitempty"`
 }
 
 // inventoryFiles returns what the inventory refers to.
@@ -73,7 +75,10 @@ func inventoryFiles(inv inventory.Inventory) InventoryFiles {
 		}
 	}
 	index := make(map[string]int)
-	for _, a := range inv.Attachments() {
+	for i, a := range inv.Attachments() {
+		if !a.Private && inv.GivesMode(a.Path) {
+			files.Public = append(files.Public, i)
+		}
 		if _, known := index[a.Text]; !known {
 			index[a.Text], files.Contents = len(files.Contents), append(files.Contents, []byte(a.Text))
 		}

@@ -27,7 +27,7 @@ func (p Phase) manifests(c phases.Cluster) (plan.Task, error) {
 		}
 		for _, o := range all {
 			task.Steps = append(c.Admit(task.Steps, o), step.Manifest{
-				As: c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, YAML: o.YAML,
+				As: c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, YAML: o.YAML, Private: file.Private,
 			})
 		}
 	}

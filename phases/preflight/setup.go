@@ -5,7 +5,6 @@ package preflight
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -21,7 +20,7 @@ func setup(c phases.Cluster, h inventory.Host) (step.List, error) {
 	s := c.Settings.SetupOf(h)
 	var files step.Files
 	for _, f := range s.Files {
-		files.All = append(files.All, step.File{Path: f.Path, Mode: fs.FileMode(f.Mode), Data: f.Content + f.From.Text})
+		files.All = append(files.All, step.File{Path: f.Path, Mode: f.Permissions(), Data: f.Content + f.From.Text, Private: f.From.Private, DefaultMode: f.Mode == 0})
 	}
 	if len(s.Modules) > 0 {
 		files.All = append(files.All, step.File{Path: templates.InventoryModulesPath, Mode: 0o644, Data: strings.Join(s.Modules, "\n") + "\n"})

@@ -38,5 +38,9 @@ func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs)
 		check.Runtimes = append(check.Runtimes, own.Runtimes[name].Program())
 	}
 	const header = "# Written by `muster apply` from the inventory's entry containerd.\n"
-	return check, append(steps, config, step.File{Path: templates.InventoryDropInPath, Mode: 0o600, Data: header + string(dropIn)}), err
+	merged := step.File{Path: templates.InventoryDropInPath, Mode: 0o600, Data: header + string(dropIn)}
+	if slices.ContainsFunc(own.DropIns, func(a inventory.Attachment) bool { return a.Private }) {
+		merged.Mode, merged.Private = step.PrivateMode, true
+	}
+	return check, append(steps, config, merged), err
 }

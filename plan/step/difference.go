@@ -41,8 +41,9 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 		switch {
 		case c.forth == nil:
 		case c.Kind != TargetFile:
-			_, masked := c.texts(c.before)
-			fmt.Fprintln(&state, c.Target, masked)
+			if _, masked := c.texts(c.before); !c.isPrivate() {
+				fmt.Fprintln(&state, c.Target, masked)
+			}
 			text.WriteString(c.difference())
 		case strings.HasSuffix(s.String(), c.Name):
 			text.WriteString(c.difference())
@@ -114,6 +115,18 @@ func Reviewed(s Step) Step {
 	return s
 }
 
+// PrivateMode is the mode of a file that muster assembles from a private source. It shows that the content is private even after the
+// source has left the inventory.
+const PrivateMode fs.FileMode = 0o400
+
+// isPrivate reports whether the content before or after a change is from a private source.
+func (c change) isPrivate() bool {
+	old, _ := c.back.(File)
+	file, _ := c.forth.(File)
+	object, _ := c.forth.(Object)
+	return old.Mode == PrivateMode || file.Private || object.Private
+}
+
 // heading returns a line that names the file of a change.
 func (c change) heading() string {
 	if _, creates := c.back.(Absent); creates {
@@ -160,6 +173,9 @@ func (c change) difference() string {
 	}
 	if c.before == c.after || c.after == "" || c.before == "" && !existed {
 		return text
+	}
+	if c.isPrivate() {
+		return text + "(not shown, because the source is private)\n"
 	}
 	if c.Name == templates.InventoryFilesPath {
 		return text + "(files that the inventory refers to differ)\n"

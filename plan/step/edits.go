@@ -58,8 +58,11 @@ func editsOf(ctx context.Context, h *host.Host, s Step) []edit {
 }
 
 // KeepEdits is called before a step is executed. It saves a copy of each edit that the step overwrites, and
-// returns a warning for each.
+// returns a warning for each, and for each file that the step closes to other users.
 func KeepEdits(ctx context.Context, h *host.Host, s Step) (warnings []string, err error) {
+	if f, is := s.(Files); is {
+		warnings = f.closes(h)
+	}
 	for _, e := range editsOf(ctx, h, s) {
 		text := e.what + "; this run undoes that"
 		if e.content != "" {

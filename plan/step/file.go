@@ -24,12 +24,18 @@ type File struct {
 	Data  string
 	// Keep is set if an existing file is not changed.
 	Keep bool `json:",omitempty"`
+	// Private is set if Data is from a private source. No plan shows it, or the content that it replaces.
+	Private bool `json:",omitempty"`
+	// DefaultMode is set if the inventory gives no mode. Files then leaves a private file on the host private.
+	DefaultMode bool `json:",omitempty"`
 }
 
 var _ = declare[File]("file", inverted)
 
 func (f File) reviewed() Step {
-	if !isPublic(f.Mode) {
+	if f.Private {
+		f.Data = ""
+	} else if !isPublic(f.Mode) {
 		_, f.Data = change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
 	}
 	return f

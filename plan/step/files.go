@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/internal/mask"
@@ -40,14 +42,47 @@ func (f Files) Touches() []Touch {
 func (f Files) reviewed() Step {
 	f.All = slices.Clone(f.All)
 	for i, file := range f.All {
-		if !isPublic(file.Mode) {
+		if isPrivate(file) {
 			f.All[i].Data = mask.Masked
 		}
 	}
 	return f
 }
 
+// on returns the step with the modes that it gives the files on a host. Git, for one, does not keep a source private.
+func (f Files) on(h *host.Host) Files {
+	f.All = slices.Clone(f.All)
+	for i, file := range f.All {
+		info, err := os.Lstat(h.Path(file.Path))
+		if file.DefaultMode && isPublic(file.Mode) && err == nil && info.Mode().IsRegular() && !isPublic(info.Mode()) {
+			f.All[i].Mode = info.Mode().Perm()
+		}
+	}
+	return f
+}
+
+// describe names the files that programs of other users can read now, and no longer afterwards.
+func (f Files) describe(_ context.Context, h *host.Host) string {
+	var text strings.Builder
+	for _, warning := range f.closes(h) {
+		text.WriteString(remark(warning))
+	}
+	return text.String()
+}
+
+// closes returns a warning for each public file that becomes private because its source is.
+func (f Files) closes(h *host.Host) []string {
+	var warnings []string
+	for _, file := range f.All {
+		if info, err := os.Stat(h.Path(file.Path)); file.DefaultMode && file.Private && err == nil && isPublic(info.Mode()) {
+			warnings = append(warnings, "only root will be able to read "+file.Path+", because its source is private. If other users need it, add `mode: 0644` to its entry")
+		}
+	}
+	return warnings
+}
+
 func (f Files) changes(ctx context.Context, h *host.Host) ([]change, error) {
+	f = f.on(h)
 	former, err := readFormerFiles(h)
 	if err != nil {
 		return nil, err
@@ -86,7 +121,7 @@ func Released(h *host.Host, s Step) []string {
 
 func isPrivate(s Step) bool {
 	f, is := s.(File)
-	return is && !isPublic(f.Mode)
+	return is && (f.Private || !isPublic(f.Mode))
 }
 
 func (f Files) has(name string) bool {
@@ -112,7 +147,7 @@ func (f Files) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil || len(former) != len(f.All) {
 		return false, err
 	}
-	for _, file := range f.All {
+	for _, file := range f.on(h).All {
 		if done, err := file.Done(ctx, h); !done || former[file.Path] == nil {
 			return false, err
 		}
@@ -124,14 +159,14 @@ func (f Files) Done(ctx context.Context, h *host.Host) (bool, error) {
 // refuses the new files, all get their previous content again.
 func (f Files) Do(ctx context.Context, h *host.Host) error {
 	ctx = context.WithoutCancel(ctx) // files that are written but not validated would count as done
-	changed, errChanges := f.changes(ctx, h)
+	note, errNote := present(h, formerFiles, "")
 	former, err := f.saveFormer(h)
-	if err = cmp.Or(err, errChanges); err != nil {
+	if err != nil {
 		return err
 	}
-	changed = slices.DeleteFunc(changed, func(c change) bool { return c.Kind != TargetFile })
+	steps := f.on(h).steps(former)
+	changed := pendingFiles(ctx, h, steps, former)
 	validations := validationsOf(ctx, h, changed)
-	steps := f.steps(former)
 	if err := writeAll(ctx, h, steps); err != nil {
 		return err
 	}
@@ -140,6 +175,9 @@ func (f Files) Do(ctx context.Context, h *host.Host) error {
 		for _, c := range changed {
 			back = append(back, c.back)
 		}
+		if errNote == nil {
+			back = append(back, note)
+		}
 		return errors.Join(err, writeAll(ctx, h, back))
 	}
 	for _, s := range steps {
@@ -147,6 +185,24 @@ func (f Files) Do(ctx context.Context, h *host.Host) error {
 	}
 	maps.DeleteFunc(former, func(name string, _ List) bool { return !f.has(name) })
 	return writeFormerFiles(h, former)
+}
+
+// pendingFiles returns the changes of the steps that are not done. A file whose present state cannot be saved, for
+// example because it has got another owner, goes back to its state before the inventory had it.
+func pendingFiles(ctx context.Context, h *host.Host, steps List, former map[string]List) []change {
+	var all []change
+	for _, s := range steps {
+		if done, _ := s.Done(ctx, h); done { // writeAll reports the error
+			continue
+		}
+		name := s.Touches()[0].Name
+		back, err := present(h, name, "")
+		if err != nil {
+			back = former[name][0]
+		}
+		all = append(all, change{Target: Target{TargetFile, name}, back: back, forth: s})
+	}
+	return all
 }
 
 func writeAll(ctx context.Context, h *host.Host, steps List) error {

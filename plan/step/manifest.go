@@ -26,12 +26,14 @@ type Manifest struct {
 	// File is the name of its file among the inventory's manifests; empty for those of the pod network. Only
 	// with it the object is waited for and pruned.
 	File string `json:",omitempty"`
+	// Private is as in Object.
+	Private bool `json:",omitempty"`
 }
 
 var _ = declare[Manifest]("manifest", ReasonOther) // a pod network may have converted its data
 
 func (m Manifest) reviewed() Step {
-	if m.Kind == "Secret" {
+	if m.Private || m.Kind == "Secret" {
 		m.YAML = ""
 	}
 	return m
@@ -71,7 +73,7 @@ func (m Manifest) object(ctx context.Context, h *host.Host) (Object, error) {
 	if r.Namespaced {
 		path += "/namespaces/" + cmp.Or(m.Namespace, "default")
 	}
-	o := Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML}
+	o := Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML, Private: m.Private}
 	if m.File != "" {
 		o.Manager = manifestsRecord
 	}

@@ -40,12 +40,14 @@ type Object struct {
 	// Manager is the field manager; empty means FieldManager. If several steps apply parts
 	// of the same object, each needs a different one.
 	Manager string
+	// Private is set if YAML is from a private source. No plan shows it, or the values that it replaces.
+	Private bool `json:",omitempty"`
 }
 
 var _ = declare[Object]("object", inverted)
 
 func (o Object) reviewed() Step {
-	if path.Base(o.Path) == "secrets" {
+	if o.Private || path.Base(o.Path) == "secrets" {
 		o.YAML = ""
 	}
 	return o

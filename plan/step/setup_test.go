@@ -108,3 +108,39 @@ func TestAConfigurationThatFailedBeforeCanBeChanged(t *testing.T) {
 	w.Write(sshdDropIn, 0o644, "Prot 22")
 	converge(t, w, sshdFiles(0o644, "Prot 23"))
 }
+
+func TestAPrivateSourceIsNotShown(t *testing.T) {
+	w := steptest.New(t)
+	w.Write("/etc/public", 0o644, "sesame 1\n")
+	w.Write("/etc/merged", step.PrivateMode, "sesame 1\n")
+	execute(w, step.Object{Path: kube.SystemConfigMaps, Name: "a", YAML: "{kind: ConfigMap, metadata: {name: a}, data: {a: sesame 1}}"})
+	for _, s := range []step.Step{
+		step.Files{All: []step.File{{Path: "/etc/public", Mode: 0o644, Data: "sesame 2\n", Private: true}}},
+		step.File{Path: "/etc/public", Mode: 0o700, Data: "sesame 2\n", Private: true},
+		step.File{Path: "/etc/merged", Mode: 0o600, Data: "without the source\n"},
+		step.Object{Path: kube.SystemConfigMaps, Name: "a", YAML: "{kind: ConfigMap, metadata: {name: a}, data: {a: sesame 2}}", Private: true},
+	} {
+		_, difference := step.Inspect(t.Context(), w.Host, s)
+		if shown := fmt.Sprintf("%s %#v", difference, step.Reviewed(s)); strings.Contains(shown, "sesame") || difference == "" {
+			t.Error(shown)
+		}
+	}
+}
+
+func TestTheDefaultModeOpensNoFile(t *testing.T) {
+	w := steptest.New(t)
+	w.Write("/etc/token", 0o644, "old")
+	private := step.Files{All: []step.File{{Path: "/etc/token", Mode: 0o600, Data: "old", Private: true, DefaultMode: true}}}
+	if warnings := execute(w, private); !strings.Contains(warnings, "only root will be able to read /etc/token") {
+		t.Errorf("the warnings are %q", warnings)
+	}
+	for _, c := range []struct {
+		isDefault bool
+		want      fs.FileMode
+	}{{true, 0o600}, {false, 0o644}} {
+		converge(t, w, step.Files{All: []step.File{{Path: "/etc/token", Mode: 0o644, Data: "new", DefaultMode: c.isDefault}}})
+		if has, err := w.Host.HasAttributes("/etc/token", c.want, ""); !has || err != nil {
+			t.Errorf("the mode is not %o: %v", c.want, err)
+		}
+	}
+}

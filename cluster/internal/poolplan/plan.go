@@ -66,7 +66,7 @@ func store(c phases.Cluster, in Inputs) (step.List, error) {
 	}
 	for _, p := range c.Pools {
 		if p.Driver.Path != "" {
-			steps = append(steps, step.File{Path: pools.DriverPath(p.Name), Mode: 0o700, Data: p.Driver.Text})
+			steps = append(steps, step.File{Path: pools.DriverPath(p.Name), Mode: 0o700, Data: p.Driver.Text, Private: p.Driver.Private})
 		}
 	}
 	if in.Secrets != nil {

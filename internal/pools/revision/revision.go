@@ -21,6 +21,8 @@ type Revision struct {
 	Kubernetes string
 	// Texts are the contents of the files that the inventory refers to; see texts.
 	Texts []string
+	// Private has the sources of `files` that are private, as indexes in the inventory's Attachments.
+	Private []int `json:",omitempty"`
 	// Images are the paths of the archives on the control plane.
 	Images []string
 	// Artifacts are all that a plan looks up. Blobs are those that members need, which the control plane has in step.StagedDir.
@@ -40,6 +42,11 @@ func New(inv inventory.Inventory, source []byte) Revision {
 	inv = ForMembers(inv)
 	for _, text := range texts(&inv) {
 		r.Texts = append(r.Texts, *text)
+	}
+	for i, a := range inv.Attachments() {
+		if a.Private && inv.GivesMode(a.Path) {
+			r.Private = append(r.Private, i)
+		}
 	}
 	return r
 }
@@ -83,6 +90,9 @@ func (r Revision) Inventory(s Secrets) (inventory.Inventory, error) {
 	}
 	for i, place := range places {
 		*place = r.Texts[i]
+	}
+	for i, a := range inv.Attachments() {
+		a.Private = slices.Contains(r.Private, i)
 	}
 	for i, server := range inv.Registries.Servers {
 		inv.Registries.Servers[i].Password.Text = s.Passwords[server.Name]
