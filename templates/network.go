@@ -57,7 +57,7 @@ func (u FlanneldUnit) Render() ([]byte, error) {
 		Args, Credentials                                       []string
 		Underlay                                                bool
 		Headroom                                                int
-	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CustomCNIConfDir, PodConflistPath, args, credentials(FlannelConf, pki.Flannel(u.Node)), u.Underlay, u.Headroom})
+	}{BinDir, "NODE_NAME=" + u.Node, FlannelSubnetEnv, CustomCNIConfDir, PodConflistPath, args, append(credentials(FlannelConf, pki.Flannel(u.Node)), FlannelNetConfPath), u.Underlay, u.Headroom})
 }
 
 // credentials returns the files with which a client authenticates to the API.
@@ -213,7 +213,7 @@ func (ReconcilerUnit) Render() ([]byte, error) {
 	return render("muster-reconciler.service.tmpl", struct {
 		BinDir, Config, CNIConfDir, FormerCNIConfDir string
 		Credentials                                  []string
-	}{BinDir, ReconcilerConfigPath, CustomCNIConfDir, CNIConfDir, certificate(pki.Flannel(""))})
+	}{BinDir, ReconcilerConfigPath, CustomCNIConfDir, CNIConfDir, append(certificate(pki.Flannel("")), ConfigDir)})
 }
 
 // Reconciler is the configuration of `muster-node reconcile`, which restores these

@@ -65,7 +65,7 @@ func (u SignerUnit) Render() ([]byte, error) {
 	return render("muster-signer.service.tmpl", struct {
 		BinDir, Listen string
 		Credentials    []string
-	}{BinDir, u.Listen.String(), keys})
+	}{BinDir, u.Listen.String(), append(keys, ConfigDir)})
 }
 
 // RenewUnit is muster-renew.service, on every host.

@@ -33,16 +33,17 @@ func hasEmptyEtc(unit []byte) bool {
 // A service that is root for one right sees its own credentials, and neither
 // those of others nor a socket that gives it the rest. The reconciler needs D-Bus.
 func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
-	sockets := []string{"/run/containerd", "/run/dbus"}
+	sockets := []string{"/run/containerd", "/run/dbus", "/var/lib", "/var/log"}
 	for _, test := range []struct {
 		unit, own string
 		hidden    []string
+		settings  []string // what it sees in /etc/muster
 	}{
-		{"flanneld.service", "flannel", sockets},
-		{"muster-proxier.service", "proxier", sockets},
-		{"kube-proxy.service", "proxier", sockets},
-		{"muster-reconciler.service", "flannel", nil},
-		{"muster-network-policies.service", "none", nil}, // it runs systemctl
+		{"flanneld.service", "flannel", sockets, []string{templates.FlannelNetConfPath}},
+		{"muster-proxier.service", "proxier", sockets, []string{templates.ProxierConfigPath, "-" + templates.FirewallPath}},
+		{"kube-proxy.service", "proxier", sockets, []string{templates.KubeProxyConfigPath}},
+		{"muster-reconciler.service", "flannel", nil, []string{templates.ConfigDir}},
+		{"muster-network-policies.service", "none", nil, nil}, // it runs systemctl
 	} {
 		unit, own := test.unit, test.own
 		text := rendered(t, unit)
@@ -53,17 +54,20 @@ func TestRootServicesSeeTheirOwnFiles(t *testing.T) {
 			t.Errorf("%s: sees what is in /run/systemd: %q", unit, got)
 		}
 		public := []string{
-			emptyEtc, "/etc/kubernetes/pki/ca.crt", "-/etc/muster", "/run/systemd/notify", "-/etc/alternatives", "-/etc/hosts", "-/etc/ld.so.cache",
+			emptyEtc, "/etc/kubernetes/pki/ca.crt", "/run/systemd/notify", "-/etc/alternatives", "-/etc/hosts", "-/etc/ld.so.cache",
 			"-/etc/nsswitch.conf", "-/etc/protocols", "-/etc/resolv.conf", "-/etc/services",
 		}
 		for _, path := range strings.Fields(strings.Join(settings(text, "BindReadOnlyPaths"), " ")) {
-			if !strings.Contains(path, "/"+own+".") && !slices.Contains(public, path) {
+			if !strings.Contains(path, "/"+own+".") && !slices.Contains(public, path) && !slices.Contains(test.settings, path) {
 				t.Errorf("%s: sees %s", unit, path)
 			}
 		}
-		hidden := strings.Join(settings(text, "InaccessiblePaths"), " ")
+		if state := settings(text, "StateDirectory"); len(state) > 0 {
+			t.Errorf("%s: can write to %q in /var/lib", unit, state)
+		}
+		hidden := strings.Fields(strings.Join(settings(text, "InaccessiblePaths"), " "))
 		for _, path := range append([]string{"/var/lib/kubelet"}, test.hidden...) {
-			if !strings.Contains(hidden, "-"+path) {
+			if !slices.Contains(hidden, "-"+path) {
 				t.Errorf("%s: %s is open to it", unit, path)
 			}
 		}

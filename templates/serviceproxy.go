@@ -45,7 +45,7 @@ func (u ProxierUnit) Render() ([]byte, error) {
 	return render("muster-proxier.service.tmpl", struct {
 		BinDir            string
 		Args, Credentials []string
-	}{BinDir, args, credentials(ProxierConf, pki.Proxier(""))})
+	}{BinDir, args, append(credentials(ProxierConf, pki.Proxier("")), ProxierConfigPath, "-"+FirewallPath)})
 }
 
 // ProxierConfig is the KubeProxyConfiguration of the proxier or, with a Mode, of kube-proxy.
@@ -111,6 +111,9 @@ const (
 // KubeProxyMark returns the directory that shows that kube-proxy has run in a mode.
 func KubeProxyMark(mode string) string { return KubeProxyRunDir + "/" + mode }
 
+// FirewallPath exists on the hosts whose firewall muster manages.
+const FirewallPath = ConfigDir + "/firewall.json"
+
 // KubeProxyUnit is kube-proxy.service.
 type KubeProxyUnit struct{ Mode string }
 
@@ -124,5 +127,5 @@ func (u KubeProxyUnit) Render() ([]byte, error) {
 		BinDir, Config, RuntimeDirectory string
 		IPVS                             bool
 		Credentials                      []string
-	}{BinDir, KubeProxyConfigPath, kubeProxyRuntimeDirectory + "/" + u.Mode, u.Mode == "ipvs", credentials(ProxierConf, pki.Proxier(""))})
+	}{BinDir, KubeProxyConfigPath, kubeProxyRuntimeDirectory + "/" + u.Mode, u.Mode == "ipvs", append(credentials(ProxierConf, pki.Proxier("")), KubeProxyConfigPath)})
 }

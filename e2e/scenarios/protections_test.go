@@ -119,7 +119,7 @@ func (s servers) confined(t *testing.T, selector string) {
 func (s servers) sandboxed(t *testing.T, machine string) {
 	for _, unit := range []string{"flanneld", "muster-proxier"} {
 		root := "/proc/$(systemctl show --value -p MainPID " + unit + ")/root"
-		seen := s.on(t, machine, "cd "+root+" && ls -d etc/muster etc/shadow etc/ssh etc/kubernetes/pki/ca.key run/systemd/private 2>/dev/null; true")
+		seen := s.on(t, machine, "cd "+root+" && ls -d etc/muster etc/muster/cluster etc/shadow etc/ssh etc/kubernetes/pki/ca.key run/systemd/private var/lib/muster 2>/dev/null; true")
 		if seen != "etc/muster" {
 			t.Errorf("%s on %s sees %q", unit, machine, seen)
 		}
