@@ -84,8 +84,17 @@ func UFW(inv inventory.Inventory, host inventory.Host) string {
 		out.WriteString("# " + strings.ReplaceAll(customPorts, "\n", "\n# ") + "\n")
 	}
 	out.WriteString("set -e\n")
-	for _, r := range ports.OfHosts(inv).Added(host).UFW(host.Addresses()) {
+	rules := ports.OfHosts(inv).Added(host)
+	for _, r := range rules.UFW(host.Addresses()) {
 		out.WriteString(r.Line())
 	}
+	reload := ""
+	for _, s := range rules.UFWSections() {
+		if s.Rules != "" { // with other marks than those of the section that muster would delete
+			fmt.Fprintf(&out, "sed -i '/^# BEGIN pods$/,/^# END pods$/d' %s\ncat >> %[1]s <<'END'\n# BEGIN pods\n%s# END pods\nEND\n", s.Path, s.Table())
+			reload = "ufw reload\n"
+		}
+	}
+	out.WriteString(reload)
 	return out.String()
 }

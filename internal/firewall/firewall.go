@@ -73,6 +73,9 @@ type Accept struct {
 	To             netip.Prefix   // zero is all
 	Network, Ports string         // empty is all
 	For            string
+	// Translated limits the rule to connections whose destination the host has translated, unless that was in NotVia.
+	Translated bool         `json:",omitempty"`
+	NotVia     netip.Prefix `json:",omitzero"`
 }
 
 // family returns the names that nftables and firewalld have for the family of the addresses, or "" if
@@ -105,6 +108,12 @@ func (a Accept) Nftables() string {
 	}
 	if a.Ports != "" {
 		rule += fmt.Sprintf("%s dport %s ", a.Network, a.Ports)
+	}
+	if a.Translated {
+		rule += "ct status dnat "
+	}
+	if a.NotVia.IsValid() {
+		rule += fmt.Sprintf("ct original %s daddr != %s ", family, a.NotVia)
 	}
 	return fmt.Sprintf("%saccept comment %q\n", rule, a.For)
 }

@@ -70,6 +70,9 @@ func (p Policy) XML() string {
 
 // firewalld returns a rule for each address, as it can have only one.
 func (a Accept) firewalld() string {
+	if a.Translated { // firewalld accepts these before all policies (core/nftables.py, build_default_rules)
+		return ""
+	}
 	start, rest := "  <rule>", ""
 	if _, family := a.family(); family != "" {
 		start = fmt.Sprintf("  <rule family=%q>", family)

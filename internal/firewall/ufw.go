@@ -66,6 +66,9 @@ func (r Rules) UFW(own []netip.Addr) []UFWRule {
 	var all []UFWRule
 	seen := map[UFWMatch]bool{}
 	for i, a := range slices.Concat(r.Input, r.Forward) {
+		if a.Translated { // see UFWSections
+			continue
+		}
 		for _, from := range a.sources(own) {
 			to := cmp.Or(a.To, netip.PrefixFrom(from.Addr(), 0).Masked())
 			ends := texts([]netip.Prefix{from, to})

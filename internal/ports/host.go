@@ -16,6 +16,7 @@ import (
 type Hosts struct {
 	inv      inventory.Inventory
 	openings []indexed
+	hosts    indexed // all of them, as sources
 }
 
 // indexed is an Opening in a form that is quick to read for each of a thousand hosts.
@@ -29,7 +30,7 @@ type indexed struct {
 
 // OfHosts returns the rules for the hosts of a cluster.
 func OfHosts(inv inventory.Inventory) Hosts {
-	all := Hosts{inv: inv}
+	all := Hosts{inv: inv, hosts: sources(Group{Hosts: inv.Hosts, Subnets: poolSubnets(inv.Pools...)})}
 	for _, o := range Openings(inv) {
 		if o.Network == "any" {
 			continue
@@ -38,11 +39,22 @@ func OfHosts(inv inventory.Inventory) Hosts {
 		for _, h := range o.To.Hosts {
 			to[h.Name] = true
 		}
-		from := o.From.Addresses()
-		merged := firewall.Merge(slices.Compact(slices.SortedFunc(slices.Values(from), netip.Addr.Compare)))
-		all.openings = append(all.openings, indexed{firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, from, merged, o.From.Subnets, to})
+		opening := sources(o.From)
+		opening.accept, opening.to = firewall.Accept{Network: o.Network, Ports: o.Ports, For: o.For}, to
+		all.openings = append(all.openings, opening)
 	}
 	return all
+}
+
+// sources returns an opening that has only the addresses of a group.
+func sources(g Group) indexed {
+	from := g.Addresses()
+	return indexed{from: from, merged: firewall.Merge(slices.Compact(slices.SortedFunc(slices.Values(from), netip.Addr.Compare))), subnets: g.Subnets}
+}
+
+// ofFamily returns the prefixes of IPv4, or those of IPv6.
+func ofFamily(all []netip.Prefix, is4 bool) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(all), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 })
 }
 
 // All returns everything that a host has to accept, with a prefix for each other host.
@@ -118,7 +130,7 @@ func (all Hosts) rules(host inventory.Host, others func(indexed) []netip.Prefix)
 		from := slices.Concat(others(o), o.subnets)
 		for _, is4 := range []bool{true, false} {
 			accept := o.accept
-			accept.From = slices.DeleteFunc(slices.Clone(from), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 })
+			accept.From = ofFamily(from, is4)
 			if len(accept.From) > 0 {
 				r.Input = append(r.Input, accept)
 			}
@@ -129,10 +141,28 @@ func (all Hosts) rules(host inventory.Host, others func(indexed) []netip.Prefix)
 	}
 	for _, pods := range all.inv.Network.AllPods() {
 		r.Input = append(r.Input, firewall.Accept{From: []netip.Prefix{pods}, For: "pods"})
-		r.Forward = append(r.Forward, firewall.Accept{From: []netip.Prefix{pods}, For: "from pods"}, firewall.Accept{To: pods, For: "to pods"})
+		r.Forward = append(r.Forward, firewall.Accept{From: []netip.Prefix{pods}, For: "from pods"})
+	}
+	hosts := slices.Concat(others(all.hosts), all.hosts.subnets)
+	for _, pods := range all.inv.Network.Pods {
+		if from := ofFamily(hosts, pods.Addr().Is4()); len(from) > 0 {
+			r.Forward = append(r.Forward, firewall.Accept{From: from, To: pods, For: "hosts to pods"})
+		}
+		published := firewall.Accept{To: pods, Translated: true, For: "host ports, NodePorts and load balancer to pods"}
+		if cidrs := ofFamily(all.inv.Network.Services, pods.Addr().Is4()); len(cidrs) > 0 {
+			published.NotVia = cidrs[0] // kube-proxy translates ClusterIPs in the same way
+		}
+		r.Forward = append(r.Forward, published)
+	}
+	for _, addresses := range all.inv.Network.Underlay.Addresses {
+		for _, p := range addresses.Prefixes() {
+			r.Forward = append(r.Forward, firewall.Accept{To: p, For: "to pods"})
+		}
 	}
 	for _, cidr := range all.inv.Network.Services {
-		r.Input = append(r.Input, firewall.Accept{To: cidr, For: "Services"})
+		if from := ofFamily(hosts, cidr.Addr().Is4()); len(from) > 0 {
+			r.Input = append(r.Input, firewall.Accept{From: from, To: cidr, For: "hosts to Services"})
+		}
 	}
 	// IPVS receives packets as those for the host.
 	for _, pool := range all.inv.LoadBalancer.Addresses {

@@ -3,6 +3,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,7 +21,7 @@ import (
 
 // FirewallPath has the Firewall step that was executed last. It exists on the hosts whose
 // firewall muster manages.
-const FirewallPath = templates.ConfigDir + "/firewall.json"
+const FirewallPath = templates.FirewallPath
 
 // Firewalls that muster manages.
 const (
@@ -158,6 +159,49 @@ func (f Firewall) ufwCommands(h *host.Host) ([][]string, error) {
 	return commands, nil
 }
 
+// ufwFiles returns the steps that write the sections of ufw's files that differ. A file keeps its mode.
+func (f Firewall) ufwFiles(h *host.Host) (List, error) {
+	var steps List
+	for _, section := range f.UFWSections() {
+		info, err := os.Stat(h.Path(section.Path))
+		if errors.Is(err, fs.ErrNotExist) { // ufw does not filter this family
+			continue
+		}
+		text, errRead := readIfExists(h, section.Path)
+		if err = cmp.Or(err, errRead); err != nil {
+			return nil, err
+		}
+		if wanted := section.In(text); wanted != text {
+			steps = append(steps, File{Path: section.Path, Mode: info.Mode().Perm(), Data: wanted})
+		}
+	}
+	return steps, nil
+}
+
+// applyUFW loads the files before it deletes a rule that they replace. With reload it does so even if they are up to date.
+func (f Firewall) applyUFW(ctx context.Context, h *host.Host, reload bool) error {
+	files, err := f.ufwFiles(h)
+	if err != nil {
+		return err
+	}
+	commands, err := f.ufwCommands(h)
+	if err != nil {
+		return err
+	}
+	if err := writeAll(ctx, h, files); err != nil {
+		return err
+	}
+	if reload || len(files) > 0 {
+		commands = slices.Insert(commands, 0, []string{"ufw", "reload"})
+	}
+	for _, argv := range commands {
+		if err := runToEnd(ctx, h, argv...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Done compares the record and the configuration of the firewalls.
 func (f Firewall) Done(ctx context.Context, h *host.Host) (bool, error) {
 	f, err := f.resolve(h)
@@ -180,6 +224,9 @@ func (f Firewall) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if !slices.Contains(active, UFW) {
 		return true, nil
 	}
+	if files, err = f.ufwFiles(h); err != nil || len(files) > 0 {
+		return false, err
+	}
 	commands, err := f.ufwCommands(h)
 	return err == nil && len(commands) == 0, err
 }
@@ -194,27 +241,22 @@ func (f Firewall) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
+	interrupted, _, _ := RecordedFirewall(h) // a damaged record is replaced
 	begun := f
 	begun.Keep = true
 	if err := begun.record().Do(ctx, h); err != nil {
 		return err
 	}
-	if err := f.apply(ctx, h, active); err != nil {
+	if err := f.apply(ctx, h, active, interrupted.Keep); err != nil {
 		return err
 	}
 	return f.record().Do(ctx, h)
 }
 
-func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string) error {
+func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string, reload bool) error {
 	if slices.Contains(firewalls, UFW) {
-		commands, err := f.ufwCommands(h)
-		if err != nil {
+		if err := f.applyUFW(ctx, h, reload); err != nil {
 			return err
-		}
-		for _, argv := range commands {
-			if err := runToEnd(ctx, h, argv...); err != nil {
-				return err
-			}
 		}
 	}
 	if !slices.Contains(firewalls, Firewalld) {
@@ -236,7 +278,7 @@ func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string) e
 // switched off since.
 func CloseFirewalls(ctx context.Context, h *host.Host) error {
 	installed := slices.DeleteFunc([]string{UFW, Firewalld}, func(name string) bool { return !mayExist(h, "/usr/sbin/"+name) })
-	return Firewall{}.apply(ctx, h, installed)
+	return Firewall{}.apply(ctx, h, installed, false)
 }
 
 func (f Firewall) changes(_ context.Context, h *host.Host) ([]change, error) {

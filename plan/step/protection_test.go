@@ -30,6 +30,9 @@ func withUFW(w world) {
 	w.Write("/etc/ufw/ufw.conf", 0o644, "ENABLED=yes\n")
 	w.Write(ufwRules, 0o640, sshTuple)
 	w.Exec.Programs["ufw"] = func(_ context.Context, _ io.Reader, argv []string) (string, error) {
+		if argv[1] == "reload" {
+			return "", nil
+		}
 		after := func(word, otherwise string) string {
 			if i := slices.Index(argv, word); i >= 0 {
 				return argv[i+1]
@@ -133,6 +136,27 @@ func converge(t *testing.T, w world, s step.Step) {
 		t.Fatal(err)
 	}
 	done(t, w, s, true)
+}
+
+func TestUFWAcceptsTranslatedConnectionsUntilAReset(t *testing.T) {
+	const name, own = "/etc/ufw/after.rules", "*filter\n:ufw-after-forward - [0:0]\nCOMMIT\n"
+	w := steptest.New(t)
+	withUFW(w)
+	w.Write(name, 0o640, own)
+	f := kubeletFrom()
+	converge(t, w, f)
+	f.Forward[0].Translated = true
+	converge(t, w, f)
+	calls := w.Exec.Calls()
+	if last := calls[len(calls)-2:]; last[0] != "ufw reload" || !strings.HasPrefix(last[1], "ufw route delete") {
+		t.Errorf("the last calls are %q", last)
+	}
+	if got := w.Read(name); !strings.HasPrefix(got, own) || !strings.Contains(got, "-d 10.244.0.0/16 -m conntrack --ctstate DNAT -j ACCEPT") {
+		t.Errorf("%s has\n%s", name, got)
+	}
+	if err := step.CloseFirewalls(t.Context(), w.Host); err != nil || w.Read(name) != own {
+		t.Errorf("after a reset: %v\n%s", err, w.Read(name))
+	}
 }
 
 func TestRulesOfAnAdministratorStay(t *testing.T) {
