@@ -19,7 +19,7 @@ func setupSections() map[string][]Key {
 			{"path", one(Text), "", "absolute path on the host; required"},
 			{"content", one(Text), "", "content of the file"},
 			{"from", one(Text), "", "file on your computer to copy, instead of content"},
-			{"mode", one(Single), "0644", "permissions in octal; plans hide the content of a file that is not world-readable"},
+			{"mode", one(Single), "", "permissions in octal; default: 0644, or 0600 for a source that is not world-readable. Plans hide the content of a file that is not world-readable"},
 		},
 		"dataDirs": {
 			{"etcd", one(Text), "", "directory that is bind-mounted on /var/lib/etcd"},

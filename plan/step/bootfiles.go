@@ -78,13 +78,13 @@ func (v validation) run(ctx context.Context, h *host.Host) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	out, err := h.Exec.Run(ctx, nil, v.argv...)
-	switch text := strings.Join(strings.Fields(string(out)), " "); {
-	case err != nil && v.private:
+	switch {
+	case err == nil:
+		return nil
+	case v.private:
 		return fmt.Errorf("`%s` fails, and its output is not shown because it may quote a private file", strings.Join(v.argv, " "))
-	case err != nil && text != "":
-		return fmt.Errorf("%w: %.500s", err, text)
 	}
-	return err
+	return fmt.Errorf("%.800s", strings.Join(strings.Fields(err.Error()+" "+string(out)), " "))
 }
 
 func validate(ctx context.Context, h *host.Host, all []validation) error {
