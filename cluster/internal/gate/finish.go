@@ -80,6 +80,9 @@ func (g *Gate) Finish(ctx context.Context, failure error) error {
 	defer g.stop(nil)
 	rejected := g.rejected()
 	if len(rejected) == 0 {
+		if hosts := g.hostsWith(func(p *progress) bool { return p.undoes && len(p.changes) > 0 }); len(hosts) > 0 {
+			g.Report("the change has not passed the health probes on " + prose.ShortList(hosts) + ", and is undone there")
+		}
 		return failure
 	}
 	others := slices.DeleteFunc(errtree.Flatten(failure), func(err error) bool {

@@ -92,6 +92,7 @@ type progress struct {
 	objects   bool       // it may change CoreDNS or an add-on, which are tested at the end of the run
 	inherited bool       // it has the untested change of an interrupted run
 	onTrial   bool       // it may store a trial of this run
+	undoes    bool       // that trial is pending
 	settled   bool       // the run has nothing more to decide about it
 	sending   sync.Mutex // keeps its trials in order
 }

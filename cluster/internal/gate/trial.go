@@ -42,6 +42,7 @@ func (g *Gate) updateTrial(ctx context.Context, host string) error {
 	err := g.Hosts.SetTrial(ctx, host, t)
 	g.mu.Lock()
 	p.onTrial = t != nil || err != nil
+	p.undoes = t != nil && t.State == protocol.TrialPending
 	g.mu.Unlock()
 	if t != nil && errtree.Has[*protocol.RemoteError](err) { // the change may be the repair of that
 		g.Report(fmt.Sprintf("%s cannot undo the change by itself if the connection is lost: %v", host, err))
