@@ -103,6 +103,7 @@ func TestSetupIsUndoneAndRemoved(t *testing.T) {
 	f.applySaved(plain)
 	with := func(more string) fakefleet.Shape { s := plain; s.More = more; return s }
 	f.beside("motd", "hello\n")
+	f.must(os.Chmod(filepath.Join(filepath.Dir(f.InventoryPath()), "motd"), 0o644)) // a private one would not be kept for an undo
 	full := with("exposeMetrics: true\nmodules: [dummy]\nfiles: [{path: /etc/motd, from: motd}]\ndns: {zones: {corp.example: [10.0.0.2]}}")
 	for _, change := range [][2]fakefleet.Shape{{plain, full}, {full, plain}} {
 		f.applySaved(change[0])
