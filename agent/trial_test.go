@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/muster-project/muster/agent"
@@ -31,22 +30,21 @@ func onTrial(t *testing.T, state protocol.TrialState) (*testHost, history.Run) {
 }
 
 func TestAnUnconfirmedChangeIsUndoneWhenTheOperatorLeaves(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, run := onTrial(t, protocol.TrialPending)
-		lock, err := agent.Acquire(h.Host.Path(pools.LockPath), "anna", time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.AfterFunc(time.Minute, func() { _ = lock.Release() })
-		begun := time.Now()
-		outcome, err := h.agent.WatchTrial(t.Context(), run.ID)
-		if got := h.Read("/etc/app.conf"); err != nil || got != "old" || time.Since(begun) < time.Minute {
-			t.Errorf("after %s the file has %q: %s, %v", time.Since(begun), got, outcome, err)
-		}
-		if trial, err := h.agent.Decide(t.Context()); err != nil || trial.State != protocol.TrialUndone {
-			t.Errorf("the next run gets %+v, %v", trial, err)
-		}
-	})
+	h, run := onTrial(t, protocol.TrialPending)
+	lock, err := agent.Acquire(h.Host.Path(pools.LockPath), "anna", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const attended = 1500 * time.Millisecond // longer than the pause of WatchTrial
+	begun := time.Now()
+	time.AfterFunc(attended, func() { _ = lock.Release() })
+	outcome, err := h.agent.WatchTrial(t.Context(), run.ID)
+	if got := h.Read("/etc/app.conf"); err != nil || got != "old" || time.Since(begun) < attended {
+		t.Errorf("after %s the file has %q: %s, %v", time.Since(begun), got, outcome, err)
+	}
+	if trial, err := h.agent.Decide(t.Context()); err != nil || trial.State != protocol.TrialUndone {
+		t.Errorf("the next run gets %+v, %v", trial, err)
+	}
 }
 
 func TestTheNextRunFindsATrialAfterAReboot(t *testing.T) {
@@ -66,14 +64,12 @@ func TestTheNextRunFindsATrialAfterAReboot(t *testing.T) {
 }
 
 func TestAConfirmedChangeStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, run := onTrial(t, protocol.TrialPending)
-		if err := h.agent.SetTrial(t.Context(), nil); err != nil {
-			t.Fatal(err)
-		}
-		outcome, err := h.agent.WatchTrial(t.Context(), run.ID)
-		if got := h.Read("/etc/app.conf"); err != nil || got != "new" {
-			t.Errorf("the file has %q: %s, %v", got, outcome, err)
-		}
-	})
+	h, run := onTrial(t, protocol.TrialPending)
+	if err := h.agent.SetTrial(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	outcome, err := h.agent.WatchTrial(t.Context(), run.ID)
+	if got := h.Read("/etc/app.conf"); err != nil || got != "new" {
+		t.Errorf("the file has %q: %s, %v", got, outcome, err)
+	}
 }
