@@ -83,7 +83,9 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
 	}
 	if p.Goal == nameOf[Reset]() && !c.ManualBackups {
-		c.saveBeforeReset(ctx)
+		if err := c.saveBeforeReset(ctx); err != nil {
+			return plan.Report{}, err
+		}
 	}
 	return c.run(ctx, p, events)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 )
 
@@ -39,20 +40,29 @@ func (c *Cluster) SaveBackup(ctx context.Context, b Backup, dir string, keys []a
 	} else if err != nil {
 		return SavedBackup{}, fmt.Errorf("download %s: %w", b.Backup.Name, err)
 	}
-	if err := b.CheckKeys(keys); err != nil {
-		saved.Untested = err.Error()
-		return saved, nil
-	}
-	file, err := os.Open(saved.Path)
-	if err != nil {
+	if err := saved.test(keys); err != nil {
 		return SavedBackup{}, err
+	}
+	return saved, nil
+}
+
+// test decrypts and verifies the file if one of the keys fits, and sets Untested.
+func (b *SavedBackup) test(keys []age.Identity) error {
+	if err := b.CheckKeys(keys); err != nil {
+		b.Untested = err.Error()
+		return nil
+	}
+	file, err := os.Open(b.Path)
+	if err != nil {
+		return err
 	}
 	defer file.Close()
 	archive, err := backup.Open(file, keys...)
 	if err != nil {
-		return SavedBackup{}, fmt.Errorf("test %s: %w", saved.Path, err)
+		return fmt.Errorf("test %s: %w", b.Path, err)
 	}
-	return saved, archive.Close()
+	b.Untested = ""
+	return archive.Close()
 }
 
 // downloadTo writes the file completely, or not at all.
@@ -75,36 +85,67 @@ func (c *Cluster) downloadTo(ctx context.Context, b Backup, path string) error {
 // then a new one. It returns them, the newest first. The error, beside them, is why a restore could not
 // undo the reset. A cluster that has never served needs no backup.
 func (c *Cluster) SaveBackups(ctx context.Context, s State, dir string, keys []age.Identity) ([]SavedBackup, error) {
-	served := func(name string) bool { return s.Facts[name].Served }
-	servers := c.without(slices.DeleteFunc(c.ControlPlanes(), served))
-	if len(servers.ControlPlanes()) == 0 {
-		if slices.ContainsFunc(c.Names(), func(name string) bool { return s.Facts[name].KubeletRuns }) {
-			return nil, errors.New("no control plane of the cluster answers")
-		}
-		return nil, nil
-	}
-	var saved []SavedBackup
+	ended := s.hasEnded(c.Inventory)
+	servers := c.without(slices.DeleteFunc(c.ControlPlanes(), func(name string) bool {
+		f := s.Facts[name]
+		return f.Served && (!ended || len(f.BackupRecipients) > 0) // an interrupted reset has deleted the configuration
+	}))
 	all, _, failed := servers.Backups(ctx)
+	var saved []SavedBackup
 	for _, b := range slices.DeleteFunc(all, func(b Backup) bool { return !b.Restorable }) { // first: a new one displaces the oldest
 		one, err := c.SaveBackup(ctx, b, dir, nil)
-		if failed = errors.Join(failed, err); err == nil {
-			one.Untested = "only the new backup is decrypted"
+		failed = errors.Join(failed, err)
+		if err == nil {
+			one.Untested = "only the newest backup is decrypted"
 			saved = append(saved, one)
 		}
 	}
-	if s.Members == nil || membership.Tolerates(s.Members) < 0 {
-		return saved, errors.Join(errors.New("etcd is down, so no new backup can be created"), failed)
+	serves := len(servers.ControlPlanes()) > 0
+	switch {
+	case !serves && s.Unreachable(c.ControlPlanes()...) != nil && s.runsPods():
+		return saved, errors.Join(errors.New("no control plane of the cluster answers"), failed)
+	case !serves || ended: // no write follows the newest backup
+	case s.Members == nil || membership.Tolerates(s.Members) < 0:
+		return saved, errors.Join(errors.New("etcd is down, so the writes since the last backup cannot be saved"), failed)
+	default:
+		created, err := servers.CreateBackup(ctx)
+		if !created.Restorable { // other errors are about copies
+			return saved, errors.Join(err, failed)
+		}
+		newest, err := c.SaveBackup(ctx, created, dir, nil)
+		if err != nil {
+			return saved, errors.Join(err, failed)
+		}
+		saved = slices.Insert(saved, 0, newest)
 	}
-	created, err := servers.CreateBackup(ctx)
-	if !created.Restorable { // other errors are about copies
-		return saved, errors.Join(err, failed)
+	if len(saved) == 0 {
+		return nil, failed
 	}
-	newest, err := c.SaveBackup(ctx, created, dir, keys)
-	if err != nil {
-		return saved, errors.Join(err, failed)
+	err := saved[0].test(keys)
+	if err == nil && saved[0].Untested != "" {
+		err = errors.New("the newest backup is saved, but " + saved[0].Untested)
 	}
-	if newest.Untested != "" {
-		failed = errors.Join(errors.New("the new backup is saved, but "+newest.Untested), failed)
+	return saved, errors.Join(err, failed)
+}
+
+// hasEnded reports whether etcd has no writes that a new backup could save: a switchover or a reset has stopped the
+// control planes for good, or all members have lost their data.
+func (s State) hasEnded(inv inventory.Inventory) bool {
+	members := names(inv.WithRole(inventory.Etcd))
+	hasData := func(name string) bool { return s.Facts[name].Database || s.isLeftOut(name) }
+	if s.Members == nil && !slices.ContainsFunc(members, hasData) {
+		return true
 	}
-	return slices.Insert(saved, 0, newest), failed
+	runs := func(name string) bool { return s.Facts[name].Serves || s.Facts[name].KubeletRuns }
+	return s.isStopped() && !slices.ContainsFunc(names(inv.WithRole(inventory.ControlPlane)), runs)
+}
+
+// runsPods reports whether a kubelet runs on a host that has answered.
+func (s State) runsPods() bool {
+	for _, f := range s.Facts {
+		if f.KubeletRuns {
+			return true
+		}
+	}
+	return false
 }

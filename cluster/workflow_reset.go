@@ -29,8 +29,8 @@ type ResetOptions struct {
 }
 
 // Reset deletes the cluster after a question, and returns the hosts to their state before the install. It first saves
-// the backups on this computer, and returns them, the newest first. Hosts that cannot be reached are errors, and do
-// not stop the others.
+// the backups on this computer, and returns them, the newest first. If that fails, the error is an *UnsavedError.
+// Hosts that cannot be reached are errors, and do not stop the others.
 func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []SavedBackup, err error) {
 	c.start(ctx, NotConnected)
 	if r, err = c.planFor(ctx, Reset{}); err != nil {
@@ -53,13 +53,7 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 		return r, nil, err
 	}
 	if !o.DeleteBackups {
-		var whole bool
-		if saved, whole = c.keepBackups(ctx, s, keys); ctx.Err() != nil {
-			err = unchanged(context.Cause(ctx))
-		} else if !whole {
-			err = c.ask(ctx, Question{Text: "Reset nevertheless?", Optional: true})
-		}
-		if err != nil {
+		if saved, err = c.keepBackups(ctx, s, keys); err != nil {
 			return r, saved, err
 		}
 	}
@@ -101,8 +95,8 @@ func notReset(s State) error {
 	return errors.Join(errs...)
 }
 
-// keepBackups saves the backups before a reset. It warns unless a restore can undo the reset.
-func (c *Cluster) keepBackups(ctx context.Context, s State, keys []age.Identity) (saved []SavedBackup, whole bool) {
+// keepBackups saves the backups before a reset. It returns an error unless a restore can undo the reset.
+func (c *Cluster) keepBackups(ctx context.Context, s State, keys []age.Identity) (saved []SavedBackup, err error) {
 	dir, err := userdir.Backups(c.Inventory.Cluster)
 	if err == nil {
 		c.note("saving the backups")
@@ -111,20 +105,33 @@ func (c *Cluster) keepBackups(ctx context.Context, s State, keys []age.Identity)
 	if len(saved) > 0 {
 		c.note(fmt.Sprintf("%s saved in %s", prose.Plural(len(saved), "backup"), dir))
 	}
-	if err != nil && ctx.Err() == nil {
-		c.warn(irreversible + err.Error())
+	switch {
+	case ctx.Err() != nil:
+		return saved, unchanged(context.Cause(ctx))
+	case err != nil:
+		return saved, unchanged(&UnsavedError{Reason: err})
 	}
-	return saved, err == nil
+	return saved, nil
 }
 
-const irreversible = "this reset may be impossible to undo: "
+// UnsavedError stops a reset that a restore could not undo.
+type UnsavedError struct{ Reason error }
+
+func (e *UnsavedError) Error() string {
+	return fmt.Sprintf("the reset has not begun, because a restore could not undo it: %v\n"+
+		"correct that and run the command again, or pass --delete-backups to delete the cluster with all that was not saved", e.Reason)
+}
 
 // saveBeforeReset is keepBackups for a program that runs the plan of a reset itself.
-func (c *Cluster) saveBeforeReset(ctx context.Context) {
+func (c *Cluster) saveBeforeReset(ctx context.Context) error {
+	s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Names())
+	if err != nil {
+		return unchanged(&UnsavedError{Reason: err})
+	}
 	keys, _ := DefaultKeys() // SaveBackups reports a missing key
-	if s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Names()); err != nil {
-		c.warn(irreversible + err.Error())
-	} else if saved, _ := c.keepBackups(ctx, s, keys); len(saved) > 0 {
+	saved, err := c.keepBackups(ctx, s, keys)
+	if err == nil && len(saved) > 0 {
 		c.warn("`muster restore` continues the cluster from " + saved[0].Path)
 	}
+	return err
 }
