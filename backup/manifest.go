@@ -32,6 +32,8 @@ type Manifest struct {
 	Cluster string    `json:"cluster"`
 	Created time.Time `json:"created"` // in UTC, whole seconds
 	Host    string    `json:"host"`    // that made the backup
+	// Manual reports whether `muster backup create` has requested it.
+	Manual bool `json:"manual,omitempty"`
 	// Revision is the latest revision of etcd that the backup contains.
 	Revision int64 `json:"revision"`
 	Keys     int   `json:"keys"` // that exist at this revision

@@ -12,6 +12,10 @@ import (
 // LastRun is the name of the file with the latest Run in the directory of the backups.
 const LastRun = "last-run.json"
 
+// Request is the name of an empty file in the directory of the backups. The next run deletes it, and its backup is Manual.
+// The unit cannot find out who has started it: systemd sets TRIGGER_UNIT only since version 252.
+const Request = "manual-request"
+
 // Run is the result of `muster-etcd backup`.
 type Run struct {
 	Schema string    `json:"schema"`

@@ -21,11 +21,16 @@ import (
 	"time"
 )
 
+// Getter opens files by name.
+type Getter interface {
+	Get(ctx context.Context, name string) (io.ReadCloser, error)
+}
+
 // Store keeps files by name: a directory, or a target of copies.
 type Store interface {
+	Getter
 	// Put stores a file of size bytes: completely, or not at all.
 	Put(ctx context.Context, name string, r io.Reader, size int64) error
-	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the names of all complete files.
 	List(ctx context.Context) ([]string, error)
 	// Delete returns no error for a file that does not exist.
@@ -127,34 +132,12 @@ func readEntry(ctx context.Context, s Store, file string) (Entry, error) {
 	return e, nil
 }
 
-// Retained returns the backups that are kept: the newest, the newest that can be restored if that
-// is older, and the newest such one with the data of an earlier minor version of Kubernetes, which
-// is the only way back from an upgrade that was accepted.
-func Retained(entries []Entry, keep int) []Entry {
-	entries = slices.Clone(entries)
-	newestFirst(entries)
-	kept := slices.Clone(entries[:min(keep, len(entries))])
-	restorable := func(e Entry) bool { return e.Restorable }
-	beforeUpgrade := func(e Entry) bool { return e.Restorable && e.dataMinor() > 0 && e.dataMinor() < entries[0].dataMinor() }
-	for _, i := range slices.Compact([]int{slices.IndexFunc(entries, restorable), slices.IndexFunc(entries, beforeUpgrade)}) {
-		if i >= keep {
-			kept = append(kept, entries[i])
-		}
-	}
-	return kept
-}
-
 // unfinishedAfter is when a file without its other half is no upload that still runs.
 const unfinishedAfter = 24 * time.Hour
 
-// Prune deletes all backups of a cluster that are not Retained, and files that an
-// interrupted run has left. It is for a store that no other host writes to; see Sync.
-func Prune(ctx context.Context, s Store, cluster string, keep int) error {
-	return PruneBy(ctx, s, cluster, func(all []Entry) []Entry { return Retained(all, keep) })
-}
-
-// PruneBy is Prune with another rule: retained gets all backups, the newest first, and
-// returns those that stay.
+// PruneBy deletes backups of a cluster, and files that an interrupted run has left. retained gets
+// all backups, the newest first, and returns those that stay. It is for a store that no other
+// host writes to; see Sync.
 func PruneBy(ctx context.Context, s Store, cluster string, retained func([]Entry) []Entry) error {
 	found, err := List(ctx, s, cluster)
 	if err != nil {
@@ -196,14 +179,14 @@ const window = 4 << 20
 
 // Copy copies a backup to a store that lacks it, and reads the copy back. Nothing is stored
 // if the original is damaged or was cut off.
-func Copy(ctx context.Context, from, to Store, e Entry) error {
+func Copy(ctx context.Context, from Getter, to Store, e Entry) error {
 	if err := copyFiles(ctx, from, to, e); err != nil {
 		return fmt.Errorf("copy backup %s: %w", e.name(), err)
 	}
 	return nil
 }
 
-func copyFiles(ctx context.Context, from, to Store, e Entry) error {
+func copyFiles(ctx context.Context, from Getter, to Store, e Entry) error {
 	r, err := from.Get(ctx, e.Backup.Name)
 	if err != nil {
 		return fmt.Errorf("the original: %w", err)

@@ -43,6 +43,12 @@ func listed(t *testing.T, s backup.Store, cluster string) string {
 	return strings.Join(all, ", ")
 }
 
+// prune keeps no history.
+func prune(t *testing.T, s backup.Store, cluster string, keep int) error {
+	t.Helper()
+	return backup.PruneBy(t.Context(), s, cluster, func(all []backup.Entry) []backup.Entry { return backup.Retained(all, keep) })
+}
+
 func TestBackupsOfOneSecond(t *testing.T) {
 	dir := t.TempDir()
 	key, _ := ageKey(t)
@@ -72,7 +78,7 @@ func TestOldBackupsAreDeleted(t *testing.T) {
 	for _, name := range []string{"prod-20200101T000000Z-cp-1.backup", "prod-" + now + "-cp-1.backup", "notes.json"} {
 		writeFile(t, filepath.Join(dir, name), "text", 0o600)
 	}
-	if err := backup.Prune(t.Context(), store, "prod", 2); err != nil {
+	if err := prune(t, store, "prod", 2); err != nil {
 		t.Fatal(err)
 	}
 	// Of the two newest none can be restored.
@@ -106,7 +112,7 @@ func TestUnreadableBackupsStayAndStopNothing(t *testing.T) {
 	writeFile(t, filepath.Join(from, strings.TrimSuffix(cut.Backup.Name, ".backup")+".json"), "{", 0o600)
 	for hour := range 3 {
 		made(t, from, key, "prod", "cp-1", 2*hour)
-		if err := backup.Prune(t.Context(), target.Directory(from), "prod", 2); err != nil {
+		if err := prune(t, target.Directory(from), "prod", 2); err != nil {
 			t.Fatal(err)
 		}
 		unreadable, err := cp1.Sync(t.Context(), target.Directory(from), target.Directory(to), 2)
@@ -114,8 +120,8 @@ func TestUnreadableBackupsStayAndStopNothing(t *testing.T) {
 			t.Fatalf("%q, %v", unreadable, err)
 		}
 	}
-	for _, dir := range []string{from, to} {
-		if got, want := listed(t, target.Directory(dir), "prod"), "prod 05 cp-1, prod 03 cp-1"; got != want {
+	for dir, want := range map[string]string{from: "prod 05 cp-1, prod 03 cp-1", to: "prod 05 cp-1, prod 03 cp-1, prod 01 cp-1"} { // the first of the day
+		if got := listed(t, target.Directory(dir), "prod"); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -136,7 +142,7 @@ func TestHostsDeleteOnlyTheirOwnCopies(t *testing.T) {
 		for run := range 3 {
 			made(t, conf.Directory, key, "prod", "cp-1", 6*machine+2*run)
 			w, err := conf.Writer()
-			if err := errors.Join(err, backup.Prune(t.Context(), target.Directory(conf.Directory), "prod", 1)); err != nil {
+			if err := errors.Join(err, prune(t, target.Directory(conf.Directory), "prod", 1)); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := w.Sync(t.Context(), target.Directory(conf.Directory), to, 2); err != nil {
@@ -144,7 +150,7 @@ func TestHostsDeleteOnlyTheirOwnCopies(t *testing.T) {
 			}
 		}
 	}
-	if got, want := listed(t, to, "prod"), "prod 11 cp-1, prod 09 cp-1, prod 05 cp-1, prod 03 cp-1"; got != want {
+	if got, want := listed(t, to, "prod"), "prod 11 cp-1, prod 09 cp-1, prod 07 cp-1, prod 05 cp-1, prod 03 cp-1, prod 01 cp-1"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	if _, err := os.Stat(half); err != nil {

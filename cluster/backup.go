@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/inventory"
@@ -83,7 +84,7 @@ func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
 	for _, host := range c.ControlPlanes() {
 		_, err := c.Pool.Link(ctx, host)
 		if err == nil {
-			if err := checkMark(ctx, c.Pool, c.Inventory, host); errtree.Has[*ForeignError](err) { // a new backup displaces the oldest
+			if err := checkMark(ctx, c.Pool, c.Inventory, host); errtree.Has[*ForeignError](err) { // a new backup displaces another
 				return Backup{}, err
 			}
 			return createBackup(ctx, c.Pool, host)
@@ -103,6 +104,8 @@ func createBackup(ctx context.Context, r Runner, host string) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
+	// Without the mark it counts as a scheduled one. The run reports what is wrong with the directory.
+	_, _ = r.Run(ctx, host, "touch", templates.BackupDir+"/"+backup.Request)
 	_, failed := r.Run(ctx, host, "systemctl", "start", templates.BackupService)
 	found, err := query.Snapshots(ctx, r, host)
 	if err != nil {

@@ -9,10 +9,16 @@ import (
 )
 
 // busyBackups is a control plane whose backup has already begun, and will fail. The next one succeeds.
-type busyBackups struct{ ended int }
+type busyBackups struct {
+	ended int
+	requested int // the run that is manual
+}
 
 func (b *busyBackups) Run(_ context.Context, _ string, argv ...string) ([]byte, error) {
 	switch argv[1] {
+	case "/var/lib/muster-backup/manual-request":
+		b.requested = b.ended + 1
+		return nil, nil
 	case "is-active":
 		return []byte("activating\n"), nil
 	case "start":
@@ -24,7 +30,11 @@ func (b *busyBackups) Run(_ context.Context, _ string, argv ...string) ([]byte, 
 }
 
 func TestNewBackupFollowsOneThatHasBegun(t *testing.T) {
-	if made, err := createBackup(t.Context(), &busyBackups{}, "cp-1"); err != nil || !made.Restorable {
+	host := &busyBackups{}
+	if made, err := createBackup(t.Context(), host, "cp-1"); err != nil || !made.Restorable {
 		t.Errorf("got %+v, %v", made, err)
+	}
+	if host.requested != 2 {
+		t.Errorf("run %d is marked as manual, want the second", host.requested)
 	}
 }

@@ -86,7 +86,7 @@ func (p *process) Run(ctx context.Context, stdin io.Reader, argv ...string) ([]b
 		"ctr": p.ctr, "kubectl": p.kubectl, "muster-etcd": p.runMusterEtcd, "systemctl": p.systemctl, "useradd": p.useradd, "userdel": p.userdel,
 		"sh": p.sh, "cat": p.cat, "test": p.cat, "nft": nft, "uname": prints("x86_64\n"),
 		"kubernetes": checkSettings, "kubelet": checkSettings, "kube-apiserver": checkSettings, "kube-controller-manager": checkSettings, "kube-scheduler": checkSettings,
-		"journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "systemd-run": testSandbox, "true": prints(""),
+		"journalctl": prints(""), "modprobe": prints(""), "muster-proxier": prints(""), "systemd-run": testSandbox, "true": prints(""), "touch": prints(""),
 	}[path.Base(argv[0])]
 	if !known || path.IsAbs(argv[0]) && p.read(argv[0]) == "" {
 		return nil, fmt.Errorf("run %s: %w", argv[0], fs.ErrNotExist)

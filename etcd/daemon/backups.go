@@ -83,11 +83,14 @@ func (c *command) backup(ctx context.Context, conf backup.Config) error {
 // create makes a backup and deletes old ones. The error is the Problem of the run.
 func create(ctx context.Context, conf backup.Config) (backup.Run, error) {
 	run := backup.Run{Schema: backup.Schema, Host: conf.Host, Copies: []backup.Copied{}}
-	prune := func() error { return backup.Prune(ctx, target.Directory(conf.Directory), conf.Cluster, conf.Keep) }
+	prune := func() error {
+		return backup.PruneBy(ctx, target.Directory(conf.Directory), conf.Cluster, func(all []backup.Entry) []backup.Entry { return retained(conf, all) })
+	}
+	manual := os.Remove(filepath.Join(conf.Directory, backup.Request)) == nil
 	// Also before, so that a lower keep frees a full disk. What cannot be deleted is tried again
 	// below, and reported there.
 	_ = prune()
-	entry, err := repeated(ctx, func() (backup.Entry, error) { return makeBackup(ctx, conf) })
+	entry, err := repeated(ctx, func() (backup.Entry, error) { return makeBackup(ctx, conf, manual) })
 	if err == nil {
 		run.Backup = &entry
 		if !entry.Restorable {
@@ -98,6 +101,22 @@ func create(ctx context.Context, conf backup.Config) (backup.Run, error) {
 		run.Problem = err.Error()
 	}
 	return run, err
+}
+
+// retained returns the backups that stay on this host. The history gives way to the next backup and to the node's pods.
+func retained(conf backup.Config, newestFirst []backup.Entry) []backup.Entry {
+	kept := backup.Retained(newestFirst, conf.Keep)
+	history := backup.History(newestFirst, conf.Keep)
+	space, err := spaceOf(conf.Directory)
+	if err != nil || len(history) == 0 {
+		return append(kept, history...)
+	}
+	space.Free += backup.Bytes(newestFirst) - backup.Bytes(kept)
+	room := space.Free - needed(newestFirst[0].Size)
+	if room < 0 { // something else fills the disk, and the loss of the history would not help
+		return append(kept, history...)
+	}
+	return append(kept, backup.Fitting(history, min(room, space.Spare()))...)
 }
 
 // triggerEnv names the timer that has started this run. Other runs, and those of a systemd before 252,

@@ -154,12 +154,12 @@ func TestBackupsLeaveRoomForEtcd(t *testing.T) {
 	serve(t, configFile(t, c))
 	conf, file, _ := backupConfig(t, c)
 	stored(t, conf, 4)
-	t.Cleanup(func() { freeSpace = free })
+	t.Cleanup(func() { spaceOf = backup.SpaceOf })
 	before := 0
-	freeSpace = func(dir string) (int64, error) {
+	spaceOf = func(dir string) (backup.Space, error) {
 		files, err := filepath.Glob(filepath.Join(dir, "*.backup"))
 		before = len(files)
-		return reserve + 1, err
+		return backup.Space{Free: reserve + 1}, err
 	}
 	if got := runIn("backup", "--config", file); got.code != exitError || !strings.Contains(got.err, "no space left in "+conf.Directory) {
 		t.Errorf("%+v", got)

@@ -52,7 +52,7 @@ func lock(dir string) (unlock func(), err error) {
 
 // makeBackup takes a snapshot, tests it, and stores it with the other files. The error
 // means that there is no backup; one that cannot be restored has a Problem.
-func makeBackup(ctx context.Context, conf backup.Config) (backup.Entry, error) {
+func makeBackup(ctx context.Context, conf backup.Config, manual bool) (backup.Entry, error) {
 	files, missing := backup.Expand(conf.Files) // without them, the database is still worth a backup
 	work, err := os.MkdirTemp(conf.Directory, workPrefix)
 	if err != nil {
@@ -70,7 +70,7 @@ func makeBackup(ctx context.Context, conf backup.Config) (backup.Entry, error) {
 		return backup.Entry{}, err
 	}
 	m := backup.Manifest{
-		Cluster: conf.Cluster, Created: time.Now(), Host: conf.Host, Revision: taken.Revision,
+		Cluster: conf.Cluster, Created: time.Now(), Host: conf.Host, Manual: manual, Revision: taken.Revision,
 		EtcdVersion: taken.Version, Kubernetes: conf.Versions.Kubernetes, Emulated: conf.Versions.Emulated, Muster: conf.Versions.Muster,
 	}
 	summary, err := verify(ctx, database)
@@ -93,15 +93,18 @@ func makeBackup(ctx context.Context, conf backup.Config) (backup.Entry, error) {
 // ends when that is full.
 const reserve = 1 << 30
 
-// freeSpace is replaced by tests.
-var freeSpace = free
+// spaceOf is replaced by tests.
+var spaceOf = backup.SpaceOf
 
-// fits returns a *atomicfile.NoSpaceError unless dir has room for a backup of a database with size
-// bytes. It is there twice: the snapshot, with the restored data and later with the encrypted file.
+// needed returns the free bytes that the backup of a database with size bytes needs. It is there
+// twice: the snapshot, with the restored data and later with the encrypted file.
+func needed(size int64) int64 { return 2*size + reserve }
+
+// fits returns a *atomicfile.NoSpaceError unless dir has room for a backup of a database with size bytes.
 func fits(dir string, size int64) error {
-	has, err := freeSpace(dir)
-	if need := 2*size + reserve; err == nil && has < need {
-		return fmt.Errorf("%w: free some, or lower backup.keep", &atomicfile.NoSpaceError{Mount: dir, Need: need, Free: has})
+	space, err := spaceOf(dir)
+	if err == nil && space.Free < needed(size) {
+		return fmt.Errorf("%w: free some, or lower backup.keep", &atomicfile.NoSpaceError{Mount: dir, Need: needed(size), Free: space.Free})
 	}
 	return err
 }

@@ -130,11 +130,8 @@ func awaitLock(ctx context.Context, dir string) (unlock func(), err error) {
 }
 
 func free(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("read the free space in %s: %w", dir, err)
-	}
-	return int64(st.Bavail) * st.Bsize, nil
+	space, err := backup.SpaceOf(dir)
+	return space.Free, err
 }
 
 func writeJSON(path string, v any) error {
