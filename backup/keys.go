@@ -151,7 +151,7 @@ func (e Entry) CheckKeys(identities []age.Identity) error {
 // key, without a passphrase.
 func LoadIdentities(path string) ([]age.Identity, error) {
 	return LoadProtectedIdentities(path, func() ([]byte, error) {
-		return nil, errors.New("it has a passphrase, which cannot be entered here")
+		return nil, errors.New("it has a passphrase: name its file with --key to enter that")
 	})
 }
 
@@ -215,6 +215,8 @@ func sshIdentity(data []byte, passphrase func() ([]byte, error)) ([]age.Identity
 			return nil, errors.New("it is in an old format with a passphrase: `ssh-keygen -p -f FILE` converts it")
 		}
 		identity, err = agessh.NewEncryptedSSHIdentity(locked.PublicKey, data, passphrase)
+	} else if err == nil {
+		identity, err = withSecret(identity, data)
 	}
 	return []age.Identity{identity}, err
 }

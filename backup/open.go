@@ -32,8 +32,10 @@ type Archive struct {
 	Manifest Manifest
 	// Recipients are the public keys to which it is encrypted.
 	Recipients []string
-	database   *os.File // without a name
-	others     map[string][]byte
+	// Authentic reports whether it has the Token of one of the private keys, which only control planes of its cluster know.
+	Authentic bool
+	database  *os.File // without a name
+	others    map[string][]byte
 }
 
 // Open reads a backup to its end, and verifies everything, before it returns. The
@@ -41,7 +43,7 @@ type Archive struct {
 // private keys, are in memory.
 //
 // The encryption proves that the backup is as it was written, not by whom: everyone who
-// knows the public keys can write one. See CheckAuthor.
+// knows the public keys can write one. See Archive.Authentic and CheckAuthor.
 func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	a, err := open(r, identities)
 	if err != nil {
@@ -87,6 +89,7 @@ func open(r io.Reader, identities []age.Identity) (*Archive, error) {
 		return nil, err
 	}
 	a.Recipients = recipients
+	a.Authentic = a.hasToken(identities)
 	return a, nil
 }
 

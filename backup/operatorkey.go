@@ -8,9 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"filippo.io/age"
+	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-project/muster/internal/atomicfile"
 )
@@ -47,4 +49,26 @@ func OperatorKey(path string, create bool) (recipient string, created bool, err 
 		return "", false, fmt.Errorf("create the key of the backups: %w", err)
 	}
 	return key.Recipient().String(), true, nil
+}
+
+// SSHRecipient returns the public key of a private SSH key, if the file can decrypt backups. Keys of ECDSA and in
+// hardware cannot. The file may have a passphrase.
+func SSHRecipient(path string) (recipient string, ok bool) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", false
+	}
+	var public ssh.PublicKey
+	signer, err := ssh.ParsePrivateKey(data)
+	if locked, is := errors.AsType[*ssh.PassphraseMissingError](err); is {
+		public = locked.PublicKey
+	} else if err == nil {
+		public = signer.PublicKey()
+	}
+	if public == nil {
+		return "", false
+	}
+	recipient = strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public)))
+	_, err = parseRecipient(recipient)
+	return recipient, err == nil
 }

@@ -15,7 +15,7 @@ import (
 //     way back from an upgrade that was accepted.
 func Retained(entries []Entry, keep int) []Entry {
 	entries = slices.Clone(entries)
-	newestFirst(entries)
+	SortNewestFirst(entries)
 	restorable := slices.IndexFunc(entries, func(e Entry) bool { return e.Restorable })
 	beforeUpgrade := slices.IndexFunc(entries, func(e Entry) bool {
 		return e.Restorable && e.dataMinor() > 0 && e.dataMinor() < entries[0].dataMinor()
@@ -43,7 +43,7 @@ const (
 func History(entries []Entry, keep int) []Entry {
 	retained := Retained(entries, keep)
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.Restorable })
-	newestFirst(entries)
+	SortNewestFirst(entries)
 	const day = 24 * time.Hour
 	chosen := slices.Concat(firstOfEach(entries, day, historyDays), firstOfEach(entries, 7*day, historyWeeks))
 	return slices.DeleteFunc(entries, func(e Entry) bool { return !has(chosen, e) || has(retained, e) })

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/target"
 )
 
 // add returns what a host keeps after one more backup.
@@ -60,11 +59,11 @@ func TestManualBackupsDisplaceNoScheduledOne(t *testing.T) {
 
 func TestHistoryGivesWayOnAFullTarget(t *testing.T) {
 	from := t.TempDir()
-	to := small{target.Directory(t.TempDir()), 2 * 4}
+	to := small{backup.Directory(t.TempDir()), 2 * 4}
 	key, _ := ageKey(t)
 	for day := range 6 {
 		made(t, from, key, "prod", "cp-1", 24*day+2*day)
-		if _, err := cp1.Sync(t.Context(), target.Directory(from), to, 1); err != nil {
+		if _, err := cp1.Sync(t.Context(), backup.Directory(from), to, 1); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -106,11 +106,12 @@ func List(ctx context.Context, s Store, cluster string) (Listing, error) {
 			}
 		}
 	}
-	newestFirst(found.Entries)
+	SortNewestFirst(found.Entries)
 	return found, nil
 }
 
-func newestFirst(entries []Entry) {
+// SortNewestFirst sorts backups by their time.
+func SortNewestFirst(entries []Entry) {
 	slices.SortFunc(entries, func(a, b Entry) int {
 		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.name(), b.name()))
 	})

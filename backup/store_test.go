@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/target"
 )
 
 // made writes a backup of the hour, which can be restored if the hour is even.
@@ -53,7 +52,7 @@ func TestBackupsOfOneSecond(t *testing.T) {
 	dir := t.TempDir()
 	key, _ := ageKey(t)
 	first, second := made(t, dir, key, "prod", "cp-1", 2), made(t, dir, key, "prod", "cp-1", 2)
-	found, err := backup.List(t.Context(), target.Directory(dir), "prod")
+	found, err := backup.List(t.Context(), backup.Directory(dir), "prod")
 	entries := found.Entries
 	if err != nil || len(entries) != 2 || entries[0].Backup != second.Backup || entries[1].Backup != first.Backup {
 		t.Errorf("%+v, %v", entries, err)
@@ -62,7 +61,7 @@ func TestBackupsOfOneSecond(t *testing.T) {
 
 func TestOldBackupsAreDeleted(t *testing.T) {
 	dir := t.TempDir()
-	store := target.Directory(dir)
+	store := backup.Directory(dir)
 	key, _ := ageKey(t)
 	for hour := range 2 {
 		made(t, dir, key, "prod", "cp-1", hour)
@@ -112,20 +111,20 @@ func TestUnreadableBackupsStayAndStopNothing(t *testing.T) {
 	writeFile(t, filepath.Join(from, strings.TrimSuffix(cut.Backup.Name, ".backup")+".json"), "{", 0o600)
 	for hour := range 3 {
 		made(t, from, key, "prod", "cp-1", 2*hour)
-		if err := prune(t, target.Directory(from), "prod", 2); err != nil {
+		if err := prune(t, backup.Directory(from), "prod", 2); err != nil {
 			t.Fatal(err)
 		}
-		unreadable, err := cp1.Sync(t.Context(), target.Directory(from), target.Directory(to), 2)
+		unreadable, err := cp1.Sync(t.Context(), backup.Directory(from), backup.Directory(to), 2)
 		if err != nil || len(unreadable) != 1 || !strings.Contains(unreadable[0], there) {
 			t.Fatalf("%q, %v", unreadable, err)
 		}
 	}
 	for dir, want := range map[string]string{from: "prod 05 cp-1, prod 03 cp-1", to: "prod 05 cp-1, prod 03 cp-1, prod 01 cp-1"} { // the first of the day
-		if got := listed(t, target.Directory(dir), "prod"); got != want {
+		if got := listed(t, backup.Directory(dir), "prod"); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
-	found, err := backup.List(t.Context(), target.Directory(from), "prod")
+	found, err := backup.List(t.Context(), backup.Directory(from), "prod")
 	if err != nil || len(found.Unreadable) != 2 || !strings.Contains(found.Unreadable[0], here) {
 		t.Errorf("%q, %v", found.Unreadable, err)
 	}
@@ -133,7 +132,7 @@ func TestUnreadableBackupsStayAndStopNothing(t *testing.T) {
 
 // A cluster that was restored for a drill has the names of the one that serves.
 func TestHostsDeleteOnlyTheirOwnCopies(t *testing.T) {
-	to := target.Directory(t.TempDir())
+	to := backup.Directory(t.TempDir())
 	key, _ := ageKey(t)
 	half := filepath.Join(string(to), "prod-20200101T000000Z-cp-2.backup")
 	writeFile(t, half, "text", 0o600)
@@ -142,10 +141,10 @@ func TestHostsDeleteOnlyTheirOwnCopies(t *testing.T) {
 		for run := range 3 {
 			made(t, conf.Directory, key, "prod", "cp-1", 6*machine+2*run)
 			w, err := conf.Writer()
-			if err := errors.Join(err, prune(t, target.Directory(conf.Directory), "prod", 1)); err != nil {
+			if err := errors.Join(err, prune(t, backup.Directory(conf.Directory), "prod", 1)); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := w.Sync(t.Context(), target.Directory(conf.Directory), to, 2); err != nil {
+			if _, err := w.Sync(t.Context(), backup.Directory(conf.Directory), to, 2); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -172,7 +171,7 @@ func (s small) Put(ctx context.Context, name string, r io.Reader, size int64) er
 }
 
 func TestALowerKeepFreesAFullTarget(t *testing.T) {
-	from, to := t.TempDir(), small{target.Directory(t.TempDir()), 8}
+	from, to := t.TempDir(), small{backup.Directory(t.TempDir()), 8}
 	key, _ := ageKey(t)
 	for _, run := range []struct {
 		hours []int
@@ -187,7 +186,7 @@ func TestALowerKeepFreesAFullTarget(t *testing.T) {
 		for _, hour := range run.hours {
 			made(t, from, key, "prod", "cp-1", hour)
 		}
-		_, err := cp1.Sync(t.Context(), target.Directory(from), to, run.keep)
+		_, err := cp1.Sync(t.Context(), backup.Directory(from), to, run.keep)
 		if got := listed(t, to, "prod"); got != run.want || !errors.Is(err, run.err) {
 			t.Errorf("%s, %v; want %s, %v", got, err, run.want, run.err)
 		}
@@ -236,14 +235,14 @@ func (l lossy) Put(ctx context.Context, name string, r io.Reader, size int64) er
 }
 
 func TestCopiesAreReadBack(t *testing.T) {
-	from, to := t.TempDir(), target.Directory(t.TempDir())
+	from, to := t.TempDir(), backup.Directory(t.TempDir())
 	key, _ := ageKey(t)
 	for hour := range 5 {
 		made(t, from, key, "prod", "cp-1", 2*hour)
 	}
 	made(t, string(to), key, "prod", "cp-2", 7)
 	for _, suffix := range []string{".backup", ".json"} {
-		_, err := cp1.Sync(t.Context(), target.Directory(from), lossy{to, suffix}, 2)
+		_, err := cp1.Sync(t.Context(), backup.Directory(from), lossy{to, suffix}, 2)
 		if err == nil || !strings.Contains(err.Error(), suffix+": read the copy back") {
 			t.Errorf("a target that changes files: %v", err)
 		}
@@ -252,7 +251,7 @@ func TestCopiesAreReadBack(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	for range 2 {
-		if _, err := cp1.Sync(t.Context(), target.Directory(from), to, 2); err != nil {
+		if _, err := cp1.Sync(t.Context(), backup.Directory(from), to, 2); err != nil {
 			t.Fatal(err)
 		}
 		if got, want := listed(t, to, "prod"), "prod 09 cp-1, prod 08 cp-2, prod 07 cp-1"; got != want {
@@ -262,7 +261,7 @@ func TestCopiesAreReadBack(t *testing.T) {
 	// An original that its disk has damaged does not replace copies.
 	e := made(t, from, key, "prod", "cp-1", 12)
 	writeFile(t, filepath.Join(from, e.Backup.Name), "text", 0o600)
-	if _, err := cp1.Sync(t.Context(), target.Directory(from), to, 2); err == nil || !strings.Contains(err.Error(), "the original") {
+	if _, err := cp1.Sync(t.Context(), backup.Directory(from), to, 2); err == nil || !strings.Contains(err.Error(), "the original") {
 		t.Errorf("a damaged original: %v", err)
 	}
 	if got, want := listed(t, to, "prod"), "prod 09 cp-1, prod 08 cp-2, prod 07 cp-1"; got != want {

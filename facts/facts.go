@@ -97,6 +97,10 @@ type Facts struct {
 	Inventory InventoryCopy `json:",omitzero"`
 	// BackupRecipients are the public keys to which this control plane encrypts backups.
 	BackupRecipients []string `json:",omitempty"`
+	// BackupTokens are the paths of the files by which keys recognize the backups of this control plane.
+	BackupTokens []string `json:",omitempty"`
+	// Replicates reports whether the host is configured to keep replicas of backups.
+	Replicates bool `json:",omitempty"`
 	// Kubernetes are the versions whose programs are installed, such as 1.36.3: the one that is
 	// used and the one before.
 	Kubernetes  []string  `json:",omitempty"`

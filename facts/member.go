@@ -70,6 +70,7 @@ func (g gatherer) controlPlane(ctx context.Context) {
 		g.facts.Problems = append(g.facts.Problems, fmt.Sprintf("%s: %v", templates.BackupConfigPath, err))
 	}
 	g.facts.BackupRecipients = backup.Recipients
+	g.backups()
 	if info, err := os.Stat(g.host.Path(templates.InventoryPath)); err == nil && info.Size() > 0 {
 		g.facts.Inventory = g.inventoryCopy(info.ModTime())
 	}

@@ -16,6 +16,7 @@ import (
 	"unique"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
@@ -104,6 +105,8 @@ type Cluster struct {
 	Emulate templates.Emulation
 	// BackupRecipients are the public keys whose owners can open the backups.
 	BackupRecipients []string
+	// BackupTokens are those of the recipients whose private keys the operator has.
+	BackupTokens []backup.Token `json:"-"`
 	// Source is the inventory file as its author has written it, or in normal form if it has a base file.
 	Source []byte
 	// CARotation is what the plan makes of CAs that are being replaced.

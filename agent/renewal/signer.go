@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/backup/replica"
 	"github.com/muster-project/muster/host"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
@@ -70,10 +71,19 @@ type refusal struct{ error }
 
 func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
+// statusOf returns the HTTP status for an error.
+func statusOf(err error) int {
+	if errors.As(err, new(refusal)) {
+		return http.StatusForbidden
+	}
+	return http.StatusInternalServerError
+}
+
 // Serve answers requests until ctx ends.
 func (s *Signer) Serve(ctx context.Context, l net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+orderPath, s.answer)
+	mux.HandleFunc("GET "+replica.Path, s.sendBackups)
 	server := &http.Server{
 		Handler: mux, ReadTimeout: orderWithin, WriteTimeout: orderWithin, IdleTimeout: orderWithin, MaxHeaderBytes: 8 << 10,
 		ErrorLog: log.New(logWriter(s.Logf), "", 0), // handshakes that were refused
@@ -178,11 +188,7 @@ func (s *Signer) answer(w http.ResponseWriter, r *http.Request) {
 	what := fmt.Sprintf("certificate %q of host %q, from %s", o.Name, o.Host, r.RemoteAddr)
 	if err != nil {
 		s.Logf("%s: not renewed: %v", what, err)
-		status := http.StatusInternalServerError
-		if errors.As(err, new(refusal)) {
-			status = http.StatusForbidden
-		}
-		http.Error(w, err.Error(), status)
+		http.Error(w, err.Error(), statusOf(err))
 		return
 	}
 	s.Logf("%s: renewed", what)
@@ -217,7 +223,7 @@ func (s *Signer) renew(ctx context.Context, ca pki.CA, presented *x509.Certifica
 	if left.After(member.Since) {
 		member.Since = left
 	}
-	if presented.NotBefore.Add(pki.Backdate).Before(member.Since.Add(-clockSkew)) {
+	if issuedBefore(presented, member.Since) {
 		return nil, refuse("the presented certificate is that of a machine that has left: another one has the name %s since %s",
 			o.Host, member.Since.Format(time.RFC3339))
 	}
@@ -234,6 +240,11 @@ func (s *Signer) renew(ctx context.Context, ca pki.CA, presented *x509.Certifica
 
 // clockSkew is the largest difference between clocks that preflight accepts, twice.
 const clockSkew = 10 * time.Second
+
+// issuedBefore reports whether a certificate was signed before a time of another clock.
+func issuedBefore(cert *x509.Certificate, t time.Time) bool {
+	return cert.NotBefore.Add(pki.Backdate).Before(t.Add(-clockSkew))
+}
 
 // member returns what a host may renew.
 func (s *Signer) member(name string) (templates.SignerHost, error) {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/backup/standby"
-	"github.com/muster-project/muster/backup/target"
 )
 
 var noon = time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
@@ -47,12 +46,12 @@ func newSites(t *testing.T, hosts ...string) *sites {
 		s.first[h] = t.TempDir()
 		s.Config.Sources = append(s.Config.Sources, standby.Source{Name: h})
 	}
-	s.Store, s.Free, s.Now = target.Directory(s.here), func() (int64, error) { return s.free, nil }, func() time.Time { return s.now }
+	s.Store, s.Free, s.Now = backup.Directory(s.here), func() (int64, error) { return s.free, nil }, func() time.Time { return s.now }
 	s.Open = func(_ context.Context, at backup.Target, do func(backup.Store) error) error {
 		if s.off[at.Name] {
 			return errors.New("no route to host")
 		}
-		return do(target.Directory(s.first[at.Name]))
+		return do(backup.Directory(s.first[at.Name]))
 	}
 	return s
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/backup/internal/storefile"
 )
 
 // bucket is a Store of the objects in a bucket whose keys begin with a prefix.
@@ -89,7 +90,7 @@ const partSize = 16 << 20
 
 // Put uploads an object, which S3 servers do completely or not at all.
 func (b bucket) Put(ctx context.Context, name string, r io.Reader, size int64) error {
-	if err := checkName(name); err != nil {
+	if err := storefile.CheckName(name); err != nil {
 		return err
 	}
 	_, err := b.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
@@ -106,7 +107,7 @@ func (b bucket) Put(ctx context.Context, name string, r io.Reader, size int64) e
 
 // Get opens an object.
 func (b bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	if err := checkName(name); err != nil {
+	if err := storefile.CheckName(name); err != nil {
 		return nil, err
 	}
 	object, err := b.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
@@ -135,7 +136,7 @@ func (b bucket) List(ctx context.Context) ([]string, error) {
 
 // Delete removes an object.
 func (b bucket) Delete(ctx context.Context, name string) error {
-	if err := checkName(name); err != nil {
+	if err := storefile.CheckName(name); err != nil {
 		return err
 	}
 	return b.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})

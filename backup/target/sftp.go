@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/backup/internal/storefile"
 	"github.com/muster-project/muster/internal/atomicfile"
 )
 
@@ -108,18 +109,18 @@ func pinned(lines []string) (keys, algorithms []string, err error) {
 
 // Put writes the file under another name first.
 func (d directory) Put(ctx context.Context, name string, r io.Reader, size int64) error {
-	if err := errors.Join(checkName(name), d.sweep(ctx)); err != nil {
+	if err := errors.Join(storefile.CheckName(name), d.sweep(ctx)); err != nil {
 		return err
 	}
 	part := path.Join(d.path, ".part-"+name)
 	if err := d.write(ctx, part, r, size); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), remove(d.Remove(part)))
+		return errors.Join(fmt.Errorf("write %s: %w", name, err), storefile.IgnoreMissing(d.Remove(part)))
 	}
 	final := path.Join(d.path, name)
 	if _, atomic := d.HasExtension("posix-rename@openssh.com"); atomic {
 		return d.PosixRename(part, final)
 	}
-	if err := remove(d.Remove(final)); err != nil {
+	if err := storefile.IgnoreMissing(d.Remove(final)); err != nil {
 		return err
 	}
 	return d.Rename(part, final)
@@ -134,7 +135,7 @@ func (d directory) write(ctx context.Context, part string, r io.Reader, size int
 	if err := d.Chmod(part, 0o600); err != nil {
 		return err
 	}
-	if err := copyExactly(ctx, f, r, size); err != nil {
+	if err := storefile.CopyExactly(ctx, f, r, size); err != nil {
 		return err
 	}
 	if _, syncs := d.HasExtension("fsync@openssh.com"); syncs {
@@ -147,7 +148,7 @@ func (d directory) write(ctx context.Context, part string, r io.Reader, size int
 
 // Get opens a file.
 func (d directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	if err := checkName(name); err != nil {
+	if err := storefile.CheckName(name); err != nil {
 		return nil, err
 	}
 	return d.Open(path.Join(d.path, name))
@@ -170,10 +171,10 @@ func (d directory) List(ctx context.Context) ([]string, error) {
 
 // Delete removes a file.
 func (d directory) Delete(_ context.Context, name string) error {
-	if err := checkName(name); err != nil {
+	if err := storefile.CheckName(name); err != nil {
 		return err
 	}
-	return remove(d.Remove(path.Join(d.path, name)))
+	return storefile.IgnoreMissing(d.Remove(path.Join(d.path, name)))
 }
 
 func (d directory) sweep(ctx context.Context) error {
@@ -182,8 +183,8 @@ func (d directory) sweep(ctx context.Context) error {
 		return fmt.Errorf("read directory %s: %w", d.path, err)
 	}
 	for _, e := range entries {
-		if abandoned(e.Name(), e.ModTime()) {
-			if err := remove(d.Remove(path.Join(d.path, e.Name()))); err != nil {
+		if storefile.Abandoned(e.Name(), e.ModTime()) {
+			if err := storefile.IgnoreMissing(d.Remove(path.Join(d.path, e.Name()))); err != nil {
 				return err
 			}
 		}

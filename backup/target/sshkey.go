@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/muster-project/muster/backup/internal/storefile"
 	"github.com/muster-project/muster/internal/sshkey"
 )
 
@@ -42,7 +43,7 @@ func loadKey(path string) (ssh.Signer, error) {
 	defer keyFiles.Unlock()
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := remove(os.Remove(path + ".pub")); err != nil { // of a private key that is lost
+		if err := storefile.IgnoreMissing(os.Remove(path + ".pub")); err != nil { // of a private key that is lost
 			return nil, fmt.Errorf("SSH key of the backups: %w", err)
 		}
 		if _, err := sshkey.CreateECDSA(path, comment); err != nil {

@@ -7,11 +7,9 @@ package target
 import (
 	"context"
 	"fmt"
-	"strings"
-	"time"
+	"syscall"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/atomicfile"
 )
 
 // Use connects to a target and calls do with it.
@@ -26,7 +24,7 @@ func Use(ctx context.Context, t backup.Target, do func(backup.Store) error) erro
 			err = do(s)
 		}
 	default:
-		err = do(Directory(t.Directory))
+		err = do(backup.Directory(t.Directory))
 	}
 	if err != nil {
 		return fmt.Errorf("target %s: %w", t.Name, err)
@@ -34,18 +32,22 @@ func Use(ctx context.Context, t backup.Target, do func(backup.Store) error) erro
 	return nil
 }
 
-// abandonedAfter is when an unfinished file is no upload that still runs.
-const abandonedAfter = 24 * time.Hour
-
-// abandoned reports whether a file was left by an upload that was interrupted.
-func abandoned(name string, changed time.Time) bool {
-	return atomicfile.IsUnfinished(name) && time.Since(changed) > abandonedAfter
-}
-
-// checkName refuses names that would lead to another directory.
-func checkName(name string) error {
-	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, `/\`) {
-		return fmt.Errorf("%q is not the name of a file", name)
+// OtherDisk returns an error if a target is on the disk of the backups themselves, as the
+// directory of a share is that is not mounted.
+func OtherDisk(backups string, t backup.Target) error {
+	if t.Directory == "" || t.SameDisk {
+		return nil
+	}
+	var device [2]uint64
+	for i, dir := range []string{backups, t.Directory} {
+		var info syscall.Stat_t
+		if err := syscall.Stat(dir, &info); err != nil {
+			return fmt.Errorf("target %s: read %s: %w", t.Name, dir, err)
+		}
+		device[i] = uint64(info.Dev)
+	}
+	if device[0] == device[1] {
+		return fmt.Errorf("target %s: %s is on the same disk as the backups, and would be lost with them: mount a network file system or another disk there", t.Name, t.Directory)
 	}
 	return nil
 }

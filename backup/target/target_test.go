@@ -107,17 +107,18 @@ func copies(t *testing.T, s backup.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for hour := range 3 {
+	for hour := range 4 {
 		m := backup.Manifest{Cluster: "prod", Host: "cp-1", Created: time.Date(2026, 12, 22, hour, 0, 0, 0, time.UTC), Restorable: true}
 		if _, err := backup.Write(dir, []string{key.Recipient().String()}, m, []backup.Source{{Name: backup.Database, Path: database}}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := (backup.Writer{Cluster: "prod", Host: "cp-1", ID: "a"}).Sync(t.Context(), target.Directory(dir), s, 2); err != nil {
+		if _, err := (backup.Writer{Cluster: "prod", Host: "cp-1", ID: "a"}).Sync(t.Context(), backup.Directory(dir), s, 2); err != nil {
 			t.Fatal(err)
 		}
 	}
-	names(t, s, "prod-20261222T010000Z-cp-1.backup", "prod-20261222T010000Z-cp-1.json",
-		"prod-20261222T020000Z-cp-1.backup", "prod-20261222T020000Z-cp-1.json")
+	names(t, s, "prod-20261222T000000Z-cp-1.backup", "prod-20261222T000000Z-cp-1.json", // the first of the day
+		"prod-20261222T020000Z-cp-1.backup", "prod-20261222T020000Z-cp-1.json",
+		"prod-20261222T030000Z-cp-1.backup", "prod-20261222T030000Z-cp-1.json")
 }
 
 type failing struct{ err error }

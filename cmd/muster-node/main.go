@@ -4,7 +4,7 @@
 // uploads it once, starts it over SSH as `muster-node serve` and drives it over
 // that session's stdin and stdout. Units of the cluster run its other commands:
 // cni-config by flanneld, reconcile and balance on every node, renew on every host,
-// approve, vip, addresses and sign on control-plane hosts. The container runtime runs cni.
+// replicate on two hosts, approve, vip, addresses and sign on control-plane hosts. The container runtime runs cni.
 package main
 
 import (

@@ -19,7 +19,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/target"
 	"github.com/muster-project/muster/etcd/member"
 	"github.com/muster-project/muster/internal/atomicfile"
 )
@@ -84,7 +83,7 @@ func (c *command) backup(ctx context.Context, conf backup.Config) error {
 func create(ctx context.Context, conf backup.Config) (backup.Run, error) {
 	run := backup.Run{Schema: backup.Schema, Host: conf.Host, Copies: []backup.Copied{}}
 	prune := func() error {
-		return backup.PruneBy(ctx, target.Directory(conf.Directory), conf.Cluster, func(all []backup.Entry) []backup.Entry { return retained(conf, all) })
+		return backup.PruneBy(ctx, backup.Directory(conf.Directory), conf.Cluster, func(all []backup.Entry) []backup.Entry { return retained(conf, all) })
 	}
 	manual := os.Remove(filepath.Join(conf.Directory, backup.Request)) == nil
 	// Also before, so that a lower keep frees a full disk. What cannot be deleted is tried again
@@ -147,7 +146,7 @@ func writeResult(conf backup.Config, run *backup.Run) error {
 		return err
 	}
 	// Without the context, which may have ended the run.
-	found, err := backup.List(context.Background(), target.Directory(conf.Directory), conf.Cluster)
+	found, err := backup.List(context.Background(), backup.Directory(conf.Directory), conf.Cluster)
 	return errors.Join(err,
 		atomicfile.Write(filepath.Join(conf.Directory, backup.LastRun), 0o600, text),
 		atomicfile.Write(conf.Metrics, 0o644, []byte(run.Metrics(found.Entries))))
@@ -165,7 +164,7 @@ func printRun(out io.Writer, run backup.Run) error {
 }
 
 func (c *command) snapshots(ctx context.Context, conf backup.Config) error {
-	found, err := backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
+	found, err := backup.List(ctx, backup.Directory(conf.Directory), conf.Cluster)
 	if errors.Is(err, fs.ErrNotExist) { // no backup was made yet
 		err = nil
 	}
@@ -189,7 +188,7 @@ func markDamaged(ctx context.Context, dir string, newestFirst []backup.Entry) {
 		case info.Size() != e.Backup.Size:
 			err = fmt.Errorf("it has %d bytes instead of %d", info.Size(), e.Backup.Size)
 		case !found && info.Size() <= maxRead:
-			err = backup.Check(ctx, target.Directory(dir), e)
+			err = backup.Check(ctx, backup.Directory(dir), e)
 		}
 		if err != nil {
 			newestFirst[i].Restorable, newestFirst[i].Problem = false, "its file is damaged: "+err.Error()

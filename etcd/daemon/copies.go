@@ -82,7 +82,7 @@ func copyTo(ctx context.Context, conf backup.Config, w backup.Writer, t backup.T
 		return nil, err
 	}
 	err = target.Use(ctx, t, func(s backup.Store) (err error) {
-		unreadable, err = w.Sync(ctx, target.Directory(conf.Directory), s, t.Keep)
+		unreadable, err = w.Sync(ctx, backup.Directory(conf.Directory), s, t.Keep)
 		return err
 	})
 	return unreadable, err

@@ -96,7 +96,7 @@ func (c *command) fetch(ctx context.Context, conf standby.Config, _ string) erro
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	run := standby.Fetcher{
-		Config: conf, Open: target.Use, Store: target.Directory(conf.Directory), Now: time.Now,
+		Config: conf, Open: target.Use, Store: backup.Directory(conf.Directory), Now: time.Now,
 		Free: func() (int64, error) { return free(conf.Directory) },
 	}.Run(ctx)
 	if err := writeJSON(filepath.Join(conf.Directory, standby.LastRun), run); err != nil {
@@ -151,7 +151,7 @@ func writeMetrics(conf standby.Config) error {
 // reportOf describes the copies. What was never written is missing in it.
 func reportOf(ctx context.Context, conf standby.Config) (standby.Report, error) {
 	r := standby.Report{Schema: standby.Schema, MaxAgeSeconds: conf.MaxAge.Seconds()}
-	found, list := backup.List(ctx, target.Directory(conf.Directory), conf.Cluster)
+	found, list := backup.List(ctx, backup.Directory(conf.Directory), conf.Cluster)
 	r.Backups = found.Entries
 	r.Unreadable = slices.Concat(found.Unreadable, readResult(filepath.Join(conf.Directory, standby.LastRun), &r.LastRun),
 		readResult(filepath.Join(conf.Directory, standby.LastTest), &r.LastTest))
@@ -244,7 +244,7 @@ func (c *command) testCopy(ctx context.Context, conf standby.Config, name string
 // restoreCopy opens a copy, restores its database into a temporary directory, and compares
 // it with what the control plane had.
 func restoreCopy(ctx context.Context, dir, name string, key age.Identity) error {
-	file, err := target.Directory(dir).Get(ctx, name)
+	file, err := backup.Directory(dir).Get(ctx, name)
 	if err != nil {
 		return err
 	}

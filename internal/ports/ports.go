@@ -94,7 +94,7 @@ func Openings(inv inventory.Inventory) []Opening {
 	if inv.Network.Encapsulation != inventory.Always && inv.Network.Backend != inventory.WireGuard && len(nodes.Hosts)+len(nodes.Subnets) > 1 {
 		all = append(all, Opening{nodes, nodes, "any", "", "packets between pods, with their own addresses"})
 	}
-	all = slices.Concat(all, shareOpenings(inv), sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
+	all = slices.Concat(all, replicaOpenings(inv), shareOpenings(inv), sshOpenings(inv), ingressOpenings(inv), addressOpenings(inv, nodes))
 	first, last := inv.Settings.NodePorts()
 	nodePorts := fmt.Sprintf("%d-%d", first, last)
 	return append(all,
@@ -138,6 +138,15 @@ func ingressOpenings(inv inventory.Inventory) []Opening {
 		all = append(all, Opening{Group{Name: "clients of Services"}, nodes, "tcp", strconv.Itoa(port), "ingress"})
 	}
 	return all
+}
+
+// replicaOpenings returns the rule for control planes that keep each other's backups. Workers use the signer's port anyway.
+func replicaOpenings(inv inventory.Inventory) []Opening {
+	if !slices.ContainsFunc(inv.ReplicaHosts(), func(h inventory.Host) bool { return h.Has(inventory.ControlPlane) }) {
+		return nil
+	}
+	control := groupOf(inv, []inventory.Role{inventory.ControlPlane}, nil)
+	return []Opening{{control, control, "tcp", strconv.Itoa(templates.SignerPort), "replicas of backups"}}
 }
 
 // shareOpenings returns the rule for hosts that serve each other the bundle. Runs succeed without it.

@@ -93,6 +93,8 @@ func laneOf(c phases.Cluster, t plan.Task, down bool) plan.Lane {
 		return ""
 	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(), t.Phase == poolsphase.Phase{}.Name(): // nothing uses their services all the time
 		return ""
+	case backup.KeepsReplicas(t):
+		return ""
 	case t.Phase == preflight.Phase{}.Name(): // its mounts precede all services
 		return ""
 	case t.Phase == etcd.Phase{}.Name():

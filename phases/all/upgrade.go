@@ -67,7 +67,7 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 	case preflight.Phase{}.Name(), cert.Phase{}.Name():
 		return staging
 	case etcd.Phase{}.Name(), backup.Phase{}.Name():
-		if t.Part != "install" {
+		if t.Part != "install" && !backup.KeepsReplicas(t) {
 			return database
 		}
 	case secrets.Phase{}.Name():

@@ -3,8 +3,10 @@
 // Package backup plans the backups that every control plane creates of the cluster.
 //
 // On hosts it owns muster-backup.timer, muster-backup.service, /etc/muster/backup.yaml,
-// /etc/muster/inventory.yaml, /etc/muster/inventory-files.json, /var/lib/muster-backup and
-// /run/muster-backup.
+// /etc/muster/inventory.yaml, /etc/muster/inventory-files.json, /etc/muster/backup-tokens,
+// /etc/muster/hosts/backup-replicas, /var/lib/muster-backup and /run/muster-backup. On the hosts with
+// replicas it owns muster-backup-replica.timer, muster-backup-replica.service,
+// /etc/muster/backup-replica.json and /var/lib/muster-backup-replica.
 package backup
 
 import (
@@ -93,8 +95,8 @@ func EncodeFiles(inv inventory.Inventory) []byte {
 	return text
 }
 
-// CopiesInventory reports whether a task only copies the inventory to a control plane. A
-// host that joins changes that.
+// CopiesInventory reports whether a task only copies the inventory to a control plane, with the names of
+// the hosts that keep replicas. A host that joins changes that.
 func CopiesInventory(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == inventoryPart }
 
 // ForJoin also copies the inventory. A control plane that does not answer gets its copy later.
@@ -108,7 +110,11 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	if len(c.BackupRecipients) == 0 {
 		return nil, nil
 	}
-	var tasks []plan.Task
+	replicaHosts := c.ReplicaHosts()
+	tasks, err := p.replicas(c, replicaHosts)
+	if err != nil {
+		return nil, err
+	}
 	servers := c.ControlPlanes()
 	for i, h := range servers {
 		programs, err := c.On(h).Programs("muster-etcd")
@@ -122,6 +128,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		source := step.List{
 			step.File{Path: templates.InventoryPath, Mode: 0o600, Data: string(c.Source)},
 			step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: string(EncodeFiles(c.Inventory))},
+			replicaList(replicaHosts),
 		}
 		needs := []plan.ID{cert.Task(h.Name)}
 		member := append(etcd.Before(c, h), needs...) // which uses the same program
@@ -146,10 +153,22 @@ func files(c phases.Cluster, h inventory.Host, begin time.Duration) (step.List, 
 		phases.PathAndTemplate{Path: phases.Unit(templates.BackupService), Template: templates.BackupUnit{Directories: directories(c.Backup), Reads: reads(config)}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.BackupTimer), Template: templates.BackupSchedule{First: begin, Every: c.Backup.Every}},
 	)
-	return append(step.List{
+	return slices.Concat(tokens(c, h), step.List{
 		step.Directory{Path: templates.BackupDir, Mode: 0o700, Whole: true},
 		step.File{Path: templates.BackupConfigPath, Mode: 0o600, Data: string(text)},
-	}, units...), err
+	}, units), err
+}
+
+// tokens returns the steps for the tokens that a control plane lacks. Once it has them, the plan is the same
+// for operators with and without the private keys.
+func tokens(c phases.Cluster, h inventory.Host) step.List {
+	steps := step.List{step.Directory{Path: backup.TokenDir, Mode: 0o700, Whole: true}}
+	for _, token := range c.BackupTokens {
+		if !slices.Contains(c.Facts[h.Name].BackupTokens, token.Path()) {
+			steps = append(steps, step.File{Path: token.Path(), Mode: 0o600, Data: string(token)})
+		}
+	}
+	return steps
 }
 
 func config(c phases.Cluster, h inventory.Host) backup.Config {
@@ -201,9 +220,9 @@ func reads(b backup.Config) []string {
 }
 
 // Files are patterns of what a backup has besides the database: what all control planes
-// share, and the inventory.
+// share, the inventory and the tokens.
 func Files() []string {
-	paths := []string{templates.InventoryPath, templates.InventoryFilesPath, encryption.Path}
+	paths := []string{templates.InventoryPath, templates.InventoryFilesPath, backup.TokenDir + "/*", encryption.Path}
 	for _, ca := range pki.Shared() {
 		paths = append(paths, phases.PKI(ca.CertFile()), phases.PKI(ca.KeyFile()))
 	}
