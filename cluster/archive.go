@@ -16,10 +16,24 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
+// UnverifiedError is a backup whose author neither a private key nor a kubeconfig can verify.
+type UnverifiedError struct{ Kubeconfig Kubeconfig }
+
+// Reason is the error without what to do.
+func (e *UnverifiedError) Reason() string {
+	return fmt.Sprintf("the author of the backup cannot be verified: it has no token of your keys, and %s has no cluster %s. Anyone who knows the public key can write a backup",
+		e.Kubeconfig.Path, e.Kubeconfig.Context)
+}
+
+func (e *UnverifiedError) Error() string {
+	return e.Reason() + ". Use another backup, name a kubeconfig of the cluster with --kubeconfig and --context, or pass --unverified if no one else could have replaced the file"
+}
+
 // checkAuthor refuses a backup that is not of the cluster, or lacks the private key of a CA
 // that the kubeconfig has for it: everyone who knows the public key can write a backup, with any
-// certificate, but not with that key. It warns if the kubeconfig has no such cluster.
-func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig) error {
+// certificate, but not with that key. If the kubeconfig has no such cluster, the backup has to be Authentic,
+// unless unverified allows any author.
+func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig, unverified bool) error {
 	name := c.Inventory.Cluster
 	if a.Manifest.Cluster != name {
 		return fmt.Errorf("the backup is of cluster %s, and the inventory of %s", a.Manifest.Cluster, name)
@@ -39,10 +53,15 @@ func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig) error {
 	if err != nil {
 		return err
 	}
-	if len(trusted) == 0 {
-		c.warn(fmt.Sprintf("the author of the backup is not verified, because %s has no cluster %s. Anyone who knows the public key can write a backup, "+
-			"so use this one only if no one else could have replaced it. To verify it, name a kubeconfig of the cluster with --kubeconfig and --context", kube.Path, kube.Context))
+	switch {
+	case len(trusted) > 0:
+	case a.Authentic:
 		return nil
+	case unverified:
+		c.warn("the author of the backup is not verified")
+		return nil
+	default:
+		return &UnverifiedError{Kubeconfig: kube}
 	}
 	// While the CA is replaced, a backup has the keys of both, and a kubeconfig may trust either.
 	for _, ca := range []pki.CA{pki.Kubernetes, pki.Kubernetes.Of(pki.Former), pki.Kubernetes.Of(pki.New)} {

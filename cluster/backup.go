@@ -21,19 +21,20 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// recipients returns the public keys to which backups are encrypted: those of the
-// inventory, else those that the control planes have, else BackupKey.
+// recipients returns the public keys to which backups are encrypted: those of the inventory, or else the
+// operator's SSH key with those that the control planes have, or with BackupKey.
 func (c *Cluster) recipients(s State) []string {
 	if len(c.Inventory.Backup.Recipients) > 0 {
 		return c.Inventory.Backup.Recipients
 	}
-	if has := s.BackupRecipients(); len(has) > 0 {
-		return has
+	all := s.BackupRecipients()
+	if len(all) == 0 && c.BackupKey != "" {
+		all = []string{c.BackupKey}
 	}
-	if c.BackupKey == "" {
-		return nil
+	if len(all) > 0 && c.operator.ssh != "" {
+		all = union(all, []string{c.operator.ssh})
 	}
-	return []string{c.BackupKey}
+	return all
 }
 
 // BackupRecipients returns the public keys to which the control planes encrypt backups.
@@ -56,10 +57,22 @@ func NewestFor(inv inventory.Inventory, all []Backup) (Backup, bool) {
 	return Backup{}, false
 }
 
-// Backups returns what each control plane has, the newest first, and one sentence for each file
-// that was left out. The error joins those of the control planes that did not answer.
+// Backups returns what the control planes and the hosts with replicas have, the newest first, and one sentence for
+// each file that was left out. The error joins those of the control planes that did not answer.
 func (c *Cluster) Backups(ctx context.Context) (all []Backup, unreadable []string, err error) {
-	hosts := c.ControlPlanes()
+	return c.backupsWithReplicas(ctx, c.ControlPlanes())
+}
+
+// backupsWithReplicas is Backups for some of the control planes.
+func (c *Cluster) backupsWithReplicas(ctx context.Context, servers []string) (all []Backup, unreadable []string, err error) {
+	replicas := make(chan []query.Replicas, 1)
+	go func() { replicas <- query.AllReplicas(ctx, c.shell(), c.replicaHosts()) }()
+	all, unreadable, err = c.ownBackups(ctx, servers)
+	return query.WithReplicas(all, c.Inventory.Cluster, <-replicas), unreadable, err
+}
+
+// ownBackups is Backups for what some control planes have created and still have.
+func (c *Cluster) ownBackups(ctx context.Context, hosts []string) (all []Backup, unreadable []string, err error) {
 	found, errs := query.AllSnapshots(ctx, c.Pool, hosts)
 	for i, host := range hosts {
 		for _, b := range found[i].Backups {
@@ -78,10 +91,19 @@ func (c *Cluster) Backups(ctx context.Context) (all []Backup, unreadable []strin
 }
 
 // CreateBackup creates a backup on the first control plane that can be reached, and
-// returns it once it was tested. One that cannot be restored is returned with an error.
+// returns it once it was tested and replicated. One that cannot be restored is returned with an error.
 func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
+	made, err := c.createOnFirst(ctx, c.ControlPlanes())
+	if made.Restorable {
+		made.Replicas = c.replicate(ctx, made)
+	}
+	return made, err
+}
+
+// createOnFirst creates a backup on the first of some control planes that can be reached.
+func (c *Cluster) createOnFirst(ctx context.Context, servers []string) (Backup, error) {
 	var errs []error
-	for _, host := range c.ControlPlanes() {
+	for _, host := range servers {
 		_, err := c.Pool.Link(ctx, host)
 		if err == nil {
 			if err := checkMark(ctx, c.Pool, c.Inventory, host); errtree.Has[*ForeignError](err) { // a new backup displaces another
@@ -147,8 +169,8 @@ func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 	}
 	defer file.Close()
 	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(w, sum), file)
-	if err == nil { // otherwise the program may wait for its output to be read
+	n, err := io.Copy(io.MultiWriter(w, sum), io.LimitReader(file, b.Backup.Size+1))
+	if err == nil && n <= b.Backup.Size { // otherwise the program may wait for its output to be read
 		err = file.Wait()
 	}
 	if err != nil {

@@ -8,20 +8,95 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/inventory"
 )
 
 // creatingKey keeps the clusters of one program from replacing each other's new key.
 var creatingKey sync.Mutex
 
-// chooseBackupKey sets BackupKey to the operator's if the cluster would have no backups otherwise. A new key is
-// written to this computer only with create.
+// operatorKeys is what the private keys on this computer add to the backups of a cluster.
+type operatorKeys struct {
+	ssh    string // a further recipient; may be empty
+	tokens []backup.Token
+}
+
+// chooseBackupKey decides which keys of the operator open and verify backups. A new key is written to this computer only with create.
 func (c *Cluster) chooseBackupKey(s State, create bool) error {
+	c.operator = operatorKeys{}
+	if err := c.chooseOwnKey(s, create); err != nil || c.ManualBackups {
+		return err
+	}
+	if len(c.Inventory.Backup.Recipients) == 0 && !slices.ContainsFunc(s.BackupRecipients(), backup.IsSSH) {
+		c.operator.ssh = c.sshRecipient()
+	}
+	encrypted := backup.Entry{Recipients: c.recipients(s)}
+	keys, _ := DefaultKeys() // an operator needs no private key to change a cluster
+	for _, key := range c.WithLoginKeys(keys) {
+		token, ok := backup.TokenOf(key, c.Inventory.Cluster)
+		if ok && !slices.Contains(c.operator.tokens, token) && encrypted.CheckKeys([]age.Identity{key}) == nil {
+			c.operator.tokens = append(c.operator.tokens, token)
+		}
+	}
+	return nil
+}
+
+// sshRecipient returns the public key of the operator's first SSH key that can decrypt, or "". Control planes have
+// the private keys of pools, so those must not.
+func (c *Cluster) sshRecipient() string {
+	var inCluster []string
+	for _, p := range c.Inventory.Pools {
+		for _, path := range p.Template.SSH.Keys {
+			recipient, _ := backup.SSHRecipient(inventory.ExpandHome(path, c.Options.SSH.Home))
+			inCluster = append(inCluster, recipient)
+		}
+	}
+	for _, path := range c.loginKeyFiles() {
+		if recipient, ok := backup.SSHRecipient(path); ok && !slices.Contains(inCluster, recipient) {
+			return recipient
+		}
+	}
+	return ""
+}
+
+// loginKeyFiles returns the SSH keys that the inventory names for the control planes, or else the default ones.
+func (c *Cluster) loginKeyFiles() []string {
+	var paths []string
+	for _, h := range c.Inventory.WithRole(inventory.ControlPlane) {
+		for _, key := range h.SSH.Keys {
+			if path := inventory.ExpandHome(key, c.Options.SSH.Home); !slices.Contains(paths, path) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	if len(paths) == 0 && c.Options.SSH.Home != "" {
+		return defaultSSHKeys(c.Options.SSH.Home)
+	}
+	return paths
+}
+
+func defaultSSHKeys(home string) []string {
+	return []string{filepath.Join(home, ".ssh/id_ed25519"), filepath.Join(home, ".ssh/id_rsa")}
+}
+
+// WithLoginKeys adds the SSH keys of the inventory to some private keys, as backups may be encrypted to one of them.
+func (c *Cluster) WithLoginKeys(keys []age.Identity) []age.Identity {
+	for _, path := range c.loginKeyFiles() {
+		if some, err := backup.LoadIdentities(path); err == nil { // not every key that logs in can decrypt
+			keys = slices.Concat(keys, some)
+		}
+	}
+	return keys
+}
+
+// chooseOwnKey sets BackupKey to the operator's if the cluster would have no backups otherwise.
+func (c *Cluster) chooseOwnKey(s State, create bool) error {
 	if c.ManualBackups || len(c.recipients(s)) > 0 {
 		return nil
 	}
@@ -52,7 +127,7 @@ func DefaultKeys() ([]age.Identity, error) {
 		return nil, fmt.Errorf("find the key of the backup: %w", err)
 	}
 	var problems []error
-	for _, path := range []string{own, filepath.Join(home, ".ssh/id_ed25519"), filepath.Join(home, ".ssh/id_rsa")} {
+	for _, path := range append([]string{own}, defaultSSHKeys(home)...) {
 		some, err := backup.LoadIdentities(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			problems = append(problems, err)
@@ -65,12 +140,15 @@ func DefaultKeys() ([]age.Identity, error) {
 	return all, nil
 }
 
-// orDefaultKeys returns keys, or the default ones if there are none.
-func orDefaultKeys(keys []age.Identity) ([]age.Identity, error) {
-	if len(keys) > 0 {
-		return keys, nil
+// keys returns the named private keys, or the default ones if there are none, and those of the inventory.
+func (c *Cluster) keys(named []age.Identity) (all []age.Identity, err error) {
+	if len(named) == 0 {
+		named, err = DefaultKeys()
 	}
-	return DefaultKeys()
+	if all = c.WithLoginKeys(named); len(all) == 0 {
+		return nil, err
+	}
+	return all, nil
 }
 
 // source returns the inventory for the backups, which a restore needs.

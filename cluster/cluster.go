@@ -41,6 +41,8 @@ type Cluster struct {
 	Options Options
 
 	opened time.Time
+	// operator is what the private keys on this computer add to backups.
+	operator operatorKeys
 	// sealed keeps plans from decrypting the user's files, and from reading archives of images.
 	sealed bool
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.

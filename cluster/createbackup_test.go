@@ -10,7 +10,7 @@ import (
 
 // busyBackups is a control plane whose backup has already begun, and will fail. The next one succeeds.
 type busyBackups struct {
-	ended int
+	ended     int
 	requested int // the run that is manual
 }
 

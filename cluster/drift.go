@@ -60,7 +60,7 @@ func (c *Cluster) newDrift() Drift {
 func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (Drift, error) {
 	d := c.newDrift()
 	defer func(key string) { c.BackupKey = key }(c.BackupKey)
-	_ = c.chooseBackupKey(s, false) // used only if the control planes have lost their configuration of backups
+	_ = c.chooseOwnKey(s, false) // used only if the control planes have lost their configuration of backups
 	d.addLeftOut(s)
 	if err == nil && d.addUninstalled(s) {
 		return d, nil

@@ -115,7 +115,7 @@ func (c *Cluster) LastBackup(ctx context.Context, s State) (b Backup, created bo
 
 // newestBackup returns the newest backup of the control planes that can be restored.
 func (c *Cluster) newestBackup(ctx context.Context) (Backup, error) {
-	all, _, err := c.Backups(ctx)
+	all, _, err := c.ownBackups(ctx, c.ControlPlanes())
 	if err != nil {
 		return Backup{}, err
 	}

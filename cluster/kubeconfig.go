@@ -6,8 +6,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
+	"slices"
+	"strings"
 
+	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/kubeconfig"
 	"github.com/muster-project/muster/pki"
 )
@@ -41,12 +47,21 @@ func (c *Cluster) MergeKubeconfig(ctx context.Context, k Kubeconfig) (_ Kubeconf
 	return k, changed, err
 }
 
-// forget takes the cluster out of the operator's kubeconfig.
-func (c *Cluster) forget(kube Kubeconfig, ca []byte) error {
+// forget takes the cluster out of the operator's kubeconfig. A drill or a former site has the CA of the cluster that
+// serves, so an entry stays if its server is not at an address of these hosts, and still answers.
+func (c *Cluster) forget(ctx context.Context, kube Kubeconfig, ca []byte) error {
 	if err := kube.defaults(c.Inventory.Cluster); err != nil {
 		return err
 	}
-	names, err := kubeconfig.Remove(kube.Path, ca)
+	servers, _ := kubeconfig.Servers(kube.Path, ca) // Remove has the same error
+	var serving []string
+	for name, server := range servers {
+		address := strings.TrimPrefix(server, "https://")
+		if !c.hasAddress(address) && isServer(ctx, new(net.Dialer).DialContext, address, ca) {
+			serving = append(serving, name)
+		}
+	}
+	names, err := kubeconfig.Remove(kube.Path, ca, serving...)
 	if err != nil {
 		return fmt.Errorf("take the cluster out of your kubeconfig: %w", err)
 	}
@@ -54,6 +69,13 @@ func (c *Cluster) forget(kube Kubeconfig, ca []byte) error {
 		c.emit(EventAchieved, fmt.Sprintf("context %s is no longer in %s", name, kube.Path))
 	}
 	return nil
+}
+
+// hasAddress reports whether HOST:PORT has the IP address of a control plane, or api.vip.
+func (c *Cluster) hasAddress(server string) bool {
+	address, _ := netip.ParseAddrPort(server) // no host has the zero address
+	own := ports.Group{Hosts: c.Inventory.WithRole(inventory.ControlPlane)}.Addresses()
+	return slices.Contains(append(own, c.Inventory.API.VIP...), address.Addr())
 }
 
 // ownKubeconfig returns the operator's kubeconfig if its certificate is of the former CA.

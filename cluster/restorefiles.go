@@ -23,13 +23,13 @@ import (
 // ExtractInventory writes the inventory of the backup to path, with the files that it refers to.
 // It is not used at once: its hosts may still run, and the new machines have other addresses. events has
 // what was written, and what a person has to read before.
-func ExtractInventory(a *backup.Archive, path string, kube Kubeconfig, events func(Event)) error {
+func ExtractInventory(a *backup.Archive, path string, o RestoreOptions, events func(Event)) error {
 	inv, err := backupInventory(a)
 	if err != nil {
 		return err
 	}
 	c := &Cluster{Inventory: inv, Options: Options{Events: events}}
-	if err := c.checkAuthor(a, kube); err != nil {
+	if err := c.checkAuthor(a, o.Kubeconfig, o.Unverified); err != nil {
 		return err
 	}
 	text, err := readBackup(a, templates.InventoryPath)
@@ -49,11 +49,11 @@ func ExtractInventory(a *backup.Archive, path string, kube Kubeconfig, events fu
 		return fmt.Errorf("write the inventory of the backup: %w", err)
 	}
 	next := fmt.Sprintf("wrote %s, the inventory of the backup: set the addresses and logins of the new machines in it, then run the same command again\n", path)
+	if !o.Drill {
+		next += "to practice while the cluster runs, add --drill\n"
+	}
 	if uses := localUses(inv); len(uses) > 0 {
 		next += "read it first, because it uses these files and variables of this computer:\n  " + strings.Join(uses, "\n  ") + "\n"
-	}
-	if len(inv.Backup.Copies) > 0 {
-		next += "for a drill, remove backup.copies from it: otherwise the drill's backups become the newest ones at those destinations\n"
 	}
 	c.emit(EventAchieved, strings.TrimSpace(next))
 	return nil

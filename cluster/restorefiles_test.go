@@ -87,7 +87,7 @@ func TestAuthorsOfBackups(t *testing.T) {
 		"the former CA still signs": {"demo", "demo", both, otherKey, pki.New, ""},
 		"a copied certificate":      {"demo", "demo", both, otherKey, "", "error: the backup is forged"},
 		"another name":              {"x", "demo", other, otherKey, "", "error: the backup is of cluster x, and the inventory of demo"},
-		"an unknown cluster":        {"x", "x", other, otherKey, "", "warning: the author of the backup is not verified"},
+		"an unknown cluster":        {"x", "x", other, otherKey, "", "error: the author of the backup cannot be verified"},
 	} {
 		files := map[string][]byte{phases.PKI(pki.Kubernetes.CertFile()): test.certs, phases.PKI(pki.Kubernetes.KeyFile()): test.key}
 		if test.rotated != "" {
@@ -95,7 +95,7 @@ func TestAuthorsOfBackups(t *testing.T) {
 		}
 		var got bytes.Buffer
 		c := Cluster{Inventory: inventory.Inventory{Cluster: test.inventory}, Options: Options{Events: func(e Event) { fmt.Fprint(&got, "warning: ", e.Text) }}}
-		if err := c.checkAuthor(archiveOf(t, test.of, files), kube); err != nil {
+		if err := c.checkAuthor(archiveOf(t, test.of, files), kube, false); err != nil {
 			fmt.Fprint(&got, "error: ", err)
 		}
 		if !strings.HasPrefix(got.String(), test.want) || test.want == "" && got.Len() > 0 {
@@ -118,7 +118,7 @@ func TestBackupsWriteOnlyBelowTheInventory(t *testing.T) {
 ssh: {knownHosts: ~/.profile}, hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]}`, strings.Join(refused, ", ")),
 	})
 	var out bytes.Buffer
-	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), Kubeconfig{Path: filepath.Join(outside, "config")}, func(e Event) { fmt.Fprintln(&out, e.Text) }); err != nil {
+	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), RestoreOptions{Kubeconfig: Kubeconfig{Path: filepath.Join(outside, "config")}, Unverified: true}, func(e Event) { fmt.Fprintln(&out, e.Text) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{outside + "/absolute", outside + "/linked", dir + "/../above", dir + "/.ssh"} {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"filippo.io/age"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/muster-project/muster/etcd/membership"
 	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/pool"
 )
@@ -35,7 +37,7 @@ func (c *Cluster) SaveBackup(ctx context.Context, b Backup, dir string, keys []a
 		return SavedBackup{}, fmt.Errorf("%s lists a backup with the invalid name %q: use another backup", b.On, b.Backup.Name)
 	}
 	saved := SavedBackup{Backup: b, Path: filepath.Join(dir, b.Backup.Name)}
-	if err := c.downloadTo(ctx, b, saved.Path); errtree.Has[*pool.HostError](err) {
+	if err := c.downloadFromAny(ctx, b, saved.Path); errtree.Has[*pool.HostError](err) {
 		return SavedBackup{}, err
 	} else if err != nil {
 		return SavedBackup{}, fmt.Errorf("download %s: %w", b.Backup.Name, err)
@@ -81,26 +83,54 @@ func (c *Cluster) downloadTo(ctx context.Context, b Backup, path string) error {
 	return file.Commit(path, 0o600)
 }
 
+// downloadFromAny tries the hosts that have a backup in turn. The word of a host with replicas replaces no file: it could
+// send anything under the name of a backup that was saved before.
+func (c *Cluster) downloadFromAny(ctx context.Context, b Backup, path string) error {
+	if _, err := os.Lstat(path); err == nil && b.IsReplica() {
+		if err := backup.Check(ctx, backup.Directory(filepath.Dir(path)), b.Entry); err != nil {
+			return fmt.Errorf("%s differs from the replica on %s: %w: move that file away to download the replica", path, b.On, err)
+		}
+		return nil
+	}
+	var errs []error
+	for _, place := range b.Places() {
+		err := c.downloadTo(ctx, place, path)
+		if !errtree.Has[*pool.HostError](err) {
+			return err
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
 // SaveBackups prepares a Reset, which deletes the backups on the hosts: it saves all that can be restored, and
 // then a new one. It returns them, the newest first. The error, beside them, is why a restore could not
 // undo the reset. A cluster that has never served needs no backup.
 func (c *Cluster) SaveBackups(ctx context.Context, s State, dir string, keys []age.Identity) ([]SavedBackup, error) {
 	ended := s.hasEnded(c.Inventory)
-	servers := c.without(slices.DeleteFunc(c.ControlPlanes(), func(name string) bool {
+	servers := slices.DeleteFunc(c.ControlPlanes(), func(name string) bool {
 		f := s.Facts[name]
-		return f.Served && (!ended || len(f.BackupRecipients) > 0) // an interrupted reset has deleted the configuration
-	}))
-	all, _, failed := servers.Backups(ctx)
+		return !f.Served || ended && len(f.BackupRecipients) == 0 // an interrupted reset has deleted the configuration
+	})
+	all, _, failed := c.backupsWithReplicas(ctx, servers)
 	var saved []SavedBackup
 	for _, b := range slices.DeleteFunc(all, func(b Backup) bool { return !b.Restorable }) { // first: a new one displaces the oldest
 		one, err := c.SaveBackup(ctx, b, dir, nil)
 		failed = errors.Join(failed, err)
+		if err != nil && !errtree.Has[*pool.HostError](err) { // this computer cannot store the others either
+			return saved, failed
+		}
 		if err == nil {
 			one.Untested = "only the newest backup is decrypted"
 			saved = append(saved, one)
 		}
 	}
-	serves := len(servers.ControlPlanes()) > 0
+	serves := len(servers) > 0
+	if !serves {
+		if nodes, others := c.servedNodes(ctx, s); len(nodes) > 0 {
+			return saved, fmt.Errorf("the API server at %s still serves %s, and is on no control plane of the inventory that answers", strings.Join(others, ", "), prose.ShortList(nodes))
+		}
+	}
 	switch {
 	case !serves && s.Unreachable(c.ControlPlanes()...) != nil && s.runsPods():
 		return saved, errors.Join(errors.New("no control plane of the cluster answers"), failed)
@@ -108,7 +138,7 @@ func (c *Cluster) SaveBackups(ctx context.Context, s State, dir string, keys []a
 	case s.Members == nil || membership.Tolerates(s.Members) < 0:
 		return saved, errors.Join(errors.New("etcd is down, so the writes since the last backup cannot be saved"), failed)
 	default:
-		created, err := servers.CreateBackup(ctx)
+		created, err := c.createOnFirst(ctx, servers)
 		if !created.Restorable { // other errors are about copies
 			return saved, errors.Join(err, failed)
 		}

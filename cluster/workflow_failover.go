@@ -31,6 +31,8 @@ type FailoverOptions struct {
 	Keys   []age.Identity // that open the backup; empty means DefaultKeys
 	// Kubeconfig has the CA by which the author of the backup is verified.
 	Kubeconfig Kubeconfig
+	// Unverified is that of RestoreOptions.
+	Unverified bool
 	// Force continues although the first site answers, as for a drill. Backups are not copied then.
 	Force bool
 }
@@ -208,7 +210,7 @@ func (c *Cluster) openCopy(ctx context.Context, hosts []Copies, o FailoverOption
 	if b == nil {
 		return nil, errors.New("the second site has no backup that can be restored: `muster standby status` shows why; `muster restore FILE` restores a backup from elsewhere")
 	}
-	identities, err := orDefaultKeys(o.Keys)
+	identities, err := c.keys(o.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +227,7 @@ func (c *Cluster) openCopy(ctx context.Context, hosts []Copies, o FailoverOption
 		err = failed
 	}
 	if err == nil {
-		err = c.checkAuthor(a, o.Kubeconfig)
+		err = c.checkAuthor(a, o.Kubeconfig, o.Unverified)
 	}
 	if err != nil {
 		if a != nil {

@@ -41,7 +41,7 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 	if err != nil {
 		return r, nil, unchanged(err)
 	}
-	keys, _ := orDefaultKeys(o.Keys) // KeyWarning reports a missing one
+	keys, _ := c.keys(o.Keys) // KeyWarning reports a missing one
 	if !o.DeleteBackups {
 		r.Plan.Losses = slices.DeleteFunc(r.Plan.Losses, func(l plan.Loss) bool { return l.Kind == plan.LossBackups })
 		c.warn((&Backup{Entry: backup.Entry{Recipients: s.BackupRecipients()}}).KeyWarning(keys))
@@ -61,7 +61,7 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 	ca, noCA := c.Pool.Authority(ctx, pki.Kubernetes)
 	r, err = c.execute(ctx, r)
 	if err = errors.Join(err, notReset(s)); err == nil && noCA == nil {
-		err = c.forget(o.Kubeconfig, ca)
+		err = c.forget(ctx, o.Kubeconfig, ca)
 	}
 	return r, saved, err
 }
@@ -128,7 +128,7 @@ func (c *Cluster) saveBeforeReset(ctx context.Context) error {
 	if err != nil {
 		return unchanged(&UnsavedError{Reason: err})
 	}
-	keys, _ := DefaultKeys() // SaveBackups reports a missing key
+	keys, _ := c.keys(nil) // SaveBackups reports a missing key
 	saved, err := c.keepBackups(ctx, s, keys)
 	if err == nil && len(saved) > 0 {
 		c.warn("`muster restore` continues the cluster from " + saved[0].Path)

@@ -26,6 +26,11 @@ type RestoreOptions struct {
 	Untested bool
 	// Kubeconfig has the CA by which the author of the backup is verified.
 	Kubeconfig Kubeconfig
+	// Unverified allows a backup for which the error would be an *UnverifiedError.
+	Unverified bool
+	// Drill restores a copy beside the cluster, on those hosts that belong to none. It takes the others, and the addresses
+	// and destinations that two clusters cannot share, out of Inventory and out of its file.
+	Drill bool
 }
 
 // Restore replaces the cluster by that of a backup, on its hosts or on new ones, after a question.
@@ -33,16 +38,22 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	if !a.Manifest.Restorable && !o.Untested {
 		return Result{}, unchanged(fmt.Errorf("the backup could not be restored when it was created: %s; use another backup, or --untested to try it", a.Manifest.Problem))
 	}
-	if err := c.checkAuthor(a, o.Kubeconfig); err != nil {
+	if err := c.checkAuthor(a, o.Kubeconfig, o.Unverified); err != nil {
 		return Result{}, unchanged(err)
 	}
 	former, err := backupInventory(a)
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
+	if o.Drill {
+		return c.restoreForDrill(ctx, a, former, o.Ignore)
+	}
 	c.start(ctx, Absent)
 	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
 	r, err := c.planRestore(ctx, a, former, o.Ignore)
+	if err == nil {
+		err = c.refuseSecondCluster(ctx, r.Before, a, former)
+	}
 	if err != nil {
 		return r, unchanged(err)
 	}
@@ -55,6 +66,36 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	return c.joinOthers(ctx, r.Before, o.Ignore)
 }
 
+// restoreForDrill is Restore with RestoreOptions.Drill.
+func (c *Cluster) restoreForDrill(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (Result, error) {
+	d, err := c.beginDrill(ctx, former)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	c.start(ctx, nil)
+	r, err := c.planRestore(ctx, a, former, ignore)
+	if err != nil {
+		return r, unchanged(err)
+	}
+	r.Plan.Losses = nil // the hosts have no cluster
+	if ok, err := c.consent(ctx, &r, d.question(c)); !ok {
+		return r, err
+	}
+	if err := d.write(c); err != nil {
+		return r, unchanged(err)
+	}
+	if r, err = c.execute(ctx, r); err != nil {
+		return r, err
+	}
+	if err := c.awaitOwnServers(ctx); err != nil {
+		return r, err
+	}
+	if err := c.removeFormerNodes(ctx, ignore); err != nil {
+		return r, err
+	}
+	return c.joinOthers(ctx, r.Before, ignore)
+}
+
 // planRestore plans the beginning of the cluster on one or two hosts. former is the inventory of the backup's cluster.
 func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (r Result, err error) {
 	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore, hasPools: len(former.Pools) > 0}
@@ -65,6 +106,9 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 	}
 	c.Pool.Files, c.LeaveOut = RestoredFiles(a), Absent
 	s, err := c.survey(ctx)
+	if err == nil {
+		err = c.refuseServedNodes(ctx, s)
+	}
 	if err == nil && len(g.Recipients) == 0 {
 		err = c.chooseBackupKey(s, !c.Options.DryRun)
 	}
@@ -89,6 +133,9 @@ func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string)
 	r, err := c.applyRestored(ctx, ignore)
 	if err != nil {
 		return r, err
+	}
+	if err := c.ensureBackup(ctx); err != nil { // the cluster works
+		c.warn(fmt.Sprintf("the restored cluster has no backup yet: %v; `muster backup create` tries again", err))
 	}
 	if len(c.Inventory.Pools) > 0 {
 		c.emit(EventAchieved, "next: the pools are paused. Unless this is a drill, run `muster scale --resume`, and then `muster apply`")

@@ -71,10 +71,10 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 	return r, err
 }
 
-// ensureBackup creates a backup unless a control plane has one that can be restored. A cluster
-// that has just begun, as after a failover, creates its first one only after some minutes.
+// ensureBackup creates a backup unless a control plane has one that can be restored. The timer
+// of a new control plane creates its first one only after some minutes.
 func (c *Cluster) ensureBackup(ctx context.Context) error {
-	all, _, err := c.Backups(ctx)
+	all, _, err := c.ownBackups(ctx, c.ControlPlanes())
 	if err != nil || slices.ContainsFunc(all, func(b Backup) bool { return b.Restorable }) {
 		return err
 	}

@@ -12,9 +12,22 @@ import (
 
 // Remove deletes what Merge added for the cluster with one of these CAs: each cluster that
 // has it, with the user and the context of the same name. It returns their names.
-// If there are none, the file is not written.
-func Remove(path string, ca []byte) (names []string, err error) {
-	return change(path, func(f *file) []string { return f.remove(ca) })
+// If there are none, the file is not written. The clusters named in except stay.
+func Remove(path string, ca []byte, except ...string) (names []string, err error) {
+	return change(path, func(f *file) []string { return f.remove(ca, except) })
+}
+
+// Servers returns the URL of each cluster with one of these CAs, by its name.
+func Servers(path string, ca []byte) (map[string]string, error) {
+	f, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	servers := map[string]string{}
+	for _, element := range f.with(ca) {
+		servers[text(element, "name")] = text(value(element, "cluster"), "server")
+	}
+	return servers, nil
 }
 
 // Trust has each cluster of the file that has one of these CAs, PEM, trust them and no others. It
@@ -75,10 +88,12 @@ func (f *file) trust(ca []byte) []string {
 	return names
 }
 
-func (f *file) remove(ca []byte) []string {
+func (f *file) remove(ca []byte, except []string) []string {
 	var names []string
 	for _, element := range f.with(ca) {
-		names = append(names, text(element, "name"))
+		if name := text(element, "name"); !slices.Contains(except, name) {
+			names = append(names, name)
+		}
 	}
 	for _, name := range names {
 		for _, list := range []string{"clusters", "users", "contexts"} {

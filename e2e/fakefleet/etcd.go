@@ -3,18 +3,14 @@
 package fakefleet
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/etcd"
 	"github.com/muster-project/muster/etcd/membership"
-	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/plan/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -153,21 +149,6 @@ func (f *Fleet) memberList() []etcd.Member {
 		all = append(all, one)
 	}
 	return all
-}
-
-// backupPath has the time of the last backup.
-const backupPath = templates.BackupDir + "/fake-20000101T000000Z-last.backup"
-
-func (m *Machine) snapshots() backup.Snapshots {
-	content := m.read(backupPath)
-	created, err := time.Parse(time.RFC3339, content)
-	if err != nil {
-		return backup.Snapshots{}
-	}
-	var e backup.Entry
-	e.Cluster, e.Created, e.Restorable = facts.ClusterOf(m.read(facts.ClusterFile)), created, true
-	e.Backup.Name, e.Backup.SHA256 = path.Base(backupPath), fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
-	return backup.Snapshots{Backups: []backup.Entry{e}, LastRun: &backup.Run{Time: created, Backup: &e}}
 }
 
 // musterEtcd runs a command of muster-etcd, and returns its report.

@@ -294,6 +294,9 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 		}
 		return out.String(), nil
 	}
+	if slices.Equal(argv[1:], []string{"start", templates.ReplicaService}) { // the model has no transfers of backups
+		return "", steptest.ExitError(1)
+	}
 	if !slices.Equal(argv[1:], []string{"start", templates.BackupService}) {
 		return "", fmt.Errorf("systemctl %s on a fake host: %w", argv[1], errors.ErrUnsupported)
 	}
@@ -301,6 +304,6 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 		if !p.fleet.quorum() {
 			return steptest.ExitError(1)
 		}
-		return p.write(backupPath, 0o600, p.now().Format(time.RFC3339Nano))
+		return p.createBackup()
 	})
 }

@@ -209,7 +209,7 @@ func TestAProgramGetsBackupsUnasked(t *testing.T) {
 		f.must(err)
 	}
 	program(cluster.Converge{})
-	if to := f.observe().BackupRecipients(); len(to) != 1 || !strings.Contains(f.read(home+"/muster/backup.key"), to[0]) {
+	if to := f.observe().BackupRecipients(); len(to) != 2 || !strings.Contains(f.read(home+"/muster/backup.key"), to[0]) || !strings.HasPrefix(to[1], "ssh-ed25519 ") {
 		t.Errorf("backups are encrypted for %q", to)
 	}
 	_, err = inventory.ParseStored([]byte(f.read(f.Machines[0].Root + templates.InventoryPath)))

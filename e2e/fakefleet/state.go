@@ -93,7 +93,7 @@ type describer struct {
 }
 
 func (d describer) files(m *Machine) error {
-	skipped := []string{"/run", "/proc/stat", "/proc/sys/kernel/random", backupPath}
+	skipped := []string{"/run", "/proc/stat", "/proc/sys/kernel/random", backupPath, entryPath}
 	return m.walk(func(name string, info fs.FileInfo) (err error) {
 		if slices.Contains(skipped, name) || filepath.Dir(name) == agent.StateDir {
 			if info.IsDir() {

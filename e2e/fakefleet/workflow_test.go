@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/kubernetes"
@@ -53,7 +55,19 @@ func TestWorkflowsOfAProgram(t *testing.T) {
 	if r, err := c.Join(ctx, w2.Hosts); err != nil || r.Report.Changed == 0 {
 		t.Fatalf("join after the removal: %v", err)
 	}
-	if r, saved, err := c.Reset(ctx, cluster.ResetOptions{}); err != nil || !r.Done || len(saved) == 0 {
+	// No key of this program decrypts the backups.
+	if r, _, err := c.Reset(ctx, cluster.ResetOptions{}); !errors.As(err, new(*cluster.UnsavedError)) || r.Done {
+		t.Fatalf("reset without a key: %v", err)
+	}
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Inventory.Backup.Recipients = []string{key.Recipient().String()}
+	if _, err := c.Apply(ctx, cluster.ApplyOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if r, saved, err := c.Reset(ctx, cluster.ResetOptions{Keys: []age.Identity{key}}); err != nil || !r.Done || len(saved) == 0 {
 		t.Fatalf("reset: %v, with %d backups", err, len(saved))
 	}
 }

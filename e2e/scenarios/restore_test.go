@@ -118,7 +118,7 @@ func TestRestoreOnNewMachine(t *testing.T) {
 		r.edit(r.t, ports[1], ports[2])
 		r.do("muster restore FILE --yes", "FILE", "copied.backup")
 		r.admitCopies(r.t, "cp-2")
-		r.do("muster backup create")
+		r.do("muster backup create") // which is copied
 		r.healthy("")
 	})
 	u.allReady(t, "cp-1", "w-1")

@@ -48,7 +48,6 @@ func drill(r *runbook) {
 	}
 	r.verdict("muster status -f standby.yaml", "is healthy")
 	r.do("muster reset -f standby.yaml --yes")
-	r.do("muster kubeconfig")
 	r.allReady(r.t, "cp-1")
 	r.do("muster standby setup -f standby.yaml")
 	r.do("muster standby status -f standby.yaml")
@@ -69,6 +68,7 @@ func failOver(r *runbook, second string) {
 func switchBack(r *runbook, second, bare string) {
 	const running = "systemctl is-active etcd kubelet kube-apiserver containerd | sort -u; ls /sys/fs/cgroup/kubepods.slice 2>/dev/null | grep -c '^kubepods' || true"
 	must(r.t, r.lab.Start(r.t.Context(), "cp-1"))
+	r.await("muster etcd members", "healthy") // for the last backup
 	r.do("muster reset -f muster.yaml --yes")
 	r.do("muster kubeconfig -f standby.yaml")
 	r.kubectl(r.t, "create", "configmap", "after", "--from-literal=text=1")

@@ -260,8 +260,8 @@ func dataSections() map[string][]Key {
 		},
 		"backup": {
 			{"every", one(Duration), "6h", "time between two backups of a control plane, 15m to 168h"},
-			{"keep", one(Number), "8", "number of backups that each control plane keeps"},
-			{"recipients", list(one(Text)), "", "public keys to which backups are encrypted; default: a key that muster creates"},
+			{"keep", one(Number), "8", "number of recent scheduled backups that each control plane keeps, and of manual ones; a daily and weekly history comes on top"},
+			{"recipients", list(one(Text)), "", "public keys to which backups are encrypted; default: a key that muster creates, and your SSH key"},
 			{"copies", list(section("backup.copies")), "", "destinations outside the cluster to copy backups to; each entry sets one of directory, sftp and s3"},
 		},
 		"backup.copies": {

@@ -5,10 +5,12 @@ package health
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/backup/replica"
 	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/diagnose"
@@ -20,8 +22,11 @@ import (
 // creating more.
 func (l *look) backups(ctx context.Context) {
 	hosts := l.answering(inventory.ControlPlane)
+	replicas := make(chan []query.Replicas, 1)
+	go func() { replicas <- l.replicas(ctx) }()
 	found, errs := query.AllSnapshots(ctx, l.hosts, hosts)
 	now := time.Now()
+	var own []query.Backup
 	for i, host := range hosts {
 		h := l.host(host)
 		if errs[i] != nil {
@@ -29,8 +34,8 @@ func (l *look) backups(ctx context.Context) {
 			continue
 		}
 		for _, b := range found[i].Backups {
-			if b.Restorable && (l.status.Backup == nil || b.Created.After(l.status.Backup.Created)) {
-				l.status.Backup = &query.Backup{Entry: b, On: host}
+			if b.Restorable {
+				own = append(own, query.Backup{Entry: b, On: host})
 			}
 		}
 		if f := unfinished(found[i].LastRun, now, l.cluster.Backup.Every); f != nil {
@@ -44,9 +49,55 @@ func (l *look) backups(ctx context.Context) {
 			h.found(diagnose.NoBackup("some backup files cannot be read", files...))
 		}
 	}
-	if b := l.status.Backup; b != nil {
-		l.host(b.On).found(outdated(b.Created, now, l.cluster.Backup.Every))
+	kept := <-replicas
+	if len(own) == 0 {
+		return
 	}
+	own = slices.DeleteFunc(query.WithReplicas(own, l.cluster.Cluster(), kept), query.Backup.IsReplica)
+	l.status.Backup = &own[0]
+	l.host(own[0].On).found(outdated(own[0].Created, now, l.cluster.Backup.Every))
+	if len(l.cluster.Backup.Copies) == 0 {
+		l.status.BackupRisk = backupRisk(own, kept, now)
+	}
+}
+
+// replicas returns what the hosts with replicas have.
+func (l *look) replicas(ctx context.Context) []query.Replicas {
+	answering := slices.Concat(l.answering(inventory.Worker), l.answering(inventory.ControlPlane))
+	var asked []string
+	var silent []query.Replicas
+	for _, h := range l.cluster.ReplicaHosts() {
+		if slices.Contains(answering, h.Name) {
+			asked = append(asked, h.Name)
+		} else {
+			silent = append(silent, query.Replicas{Host: h.Name, Index: replica.Index{Problem: "it does not answer"}})
+		}
+	}
+	return append(query.AllReplicas(ctx, l.hosts, asked), silent...)
+}
+
+// backupRisk returns a warning unless another host has the newest backup. One that is younger than copyTime
+// does not count if the one before has a replica.
+func backupRisk(newestFirst []query.Backup, hosts []query.Replicas, now time.Time) string {
+	on := newestFirst[0].On
+	if len(hosts) == 0 {
+		return fmt.Sprintf("the backups are only on %s, and would be lost with its disk: set `backup.copies`, or add a worker, which then keeps replicas", on)
+	}
+	for _, b := range newestFirst {
+		if len(b.Replicas) > 0 {
+			return ""
+		}
+		if now.Sub(b.Created) >= copyTime {
+			break
+		}
+	}
+	warning := fmt.Sprintf("the newest backup is only on %s, and would be lost with its disk", on)
+	for _, r := range hosts {
+		if r.Host != on {
+			warning += fmt.Sprintf("\n%s has no replica: %s", r.Host, r.Reason())
+		}
+	}
+	return warning
 }
 
 // failedRun is the finding that a run has failed without a result that explains it: it was killed,

@@ -27,6 +27,8 @@ type Status struct {
 	APIServers []APIServer      `json:"apiServers"`
 	// Backup is the newest one that can be restored, nil if there is none yet.
 	Backup *query.Backup `json:"backup,omitempty"`
+	// BackupRisk is why the loss of one machine would lose the recent backups; empty if it would not.
+	BackupRisk string `json:"backupRisk,omitempty"`
 	// ReturnsTo is the minor version before the last upgrade of Kubernetes, as long as the
 	// upgrade can be undone.
 	ReturnsTo string `json:"returnsTo,omitempty"`

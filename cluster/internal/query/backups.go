@@ -18,10 +18,12 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// Backup is a backup that a control plane has.
+// Backup is a backup that a host has.
 type Backup struct {
 	backup.Entry
-	On string `json:"on"` // the control plane
+	On string `json:"on"` // its control plane or, if that lacks it, a host with a replica
+	// Replicas are the hosts that have a replica of it.
+	Replicas []string `json:"replicas,omitempty"`
 	// dir is where it is there; empty is templates.BackupDir.
 	dir string
 }

@@ -97,6 +97,7 @@ func TestRetiredVersionWithTheBundleOfAnEarlierRelease(t *testing.T) {
 		f.expect(exit.Inventory, "name the bundle of that version", command)
 	}
 
+	f.edit(f.fleet.InventoryPath(), "backup: {", "# {") // so that the operator has the key for a reset
 	f.expect(exit.OK, "is of muster 0.0.1: Kubernetes is taken from it", "apply", "--bundle", old)
 	if node, err := os.ReadFile(f.fleet.Machines[0].Root + templates.BinDir + "/muster-node"); !strings.HasPrefix(string(node), version.Version) {
 		t.Errorf("muster-node is %q, %v", node, err)

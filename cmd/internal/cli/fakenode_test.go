@@ -17,20 +17,17 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
+	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/diagnose"
 	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/internal/vulnerability"
 	"github.com/muster-project/muster/internal/vulnerability/vulnerabilitytest"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/step"
@@ -58,6 +55,7 @@ type fakeNode struct {
 	secretive bool   // says no facts
 	units     string // the state of all units; empty: active
 	copy      savedCopy
+	peers     map[string]*fakeNode // all hosts of the script
 	saved     savedBackups
 	api       net.Listener // of its API server; nil: it does not answer
 	programs  string       // what `muster-node programs` prints; empty: it has no such command
@@ -67,7 +65,8 @@ type fakeNode struct {
 	runs     []history.Run
 	command  string // of the last run
 	undoable step.Undoable
-	cluster  string // that the host belongs to once it is installed; empty: demo
+	files    map[string]string // that cat prints, by path
+	cluster  string            // that the host belongs to once it is installed; empty: demo
 }
 
 // fitHost passes every check.
@@ -132,6 +131,8 @@ func (n *fakeNode) exec(c sshtest.Call) int {
 	case strings.HasPrefix(c.Line, "/opt/muster/bin/muster-etcd snapshots "), strings.HasPrefix(c.Line, "systemctl start muster-backup.service"),
 		strings.HasPrefix(c.Line, "cat /var/lib/muster-backup/demo-"):
 		return n.backups(c)
+	case strings.HasPrefix(c.Line, "cat "), strings.HasPrefix(c.Line, "systemctl start "+templates.ReplicaService):
+		return n.replicas(c)
 	case strings.HasPrefix(c.Line, "/opt/muster/bin/muster-etcd "):
 		return n.etcd(c)
 	case strings.HasPrefix(c.Line, "/opt/muster/bin/kubectl "):
@@ -342,6 +343,8 @@ func (n *fakeNode) apply(ctx context.Context, r protocol.Request, w *protocol.Wr
 			n.done[s.String()] = true
 			if f, is := s.(step.File); is && f.Path == templates.BackupConfigPath {
 				n.saved.config = f.Data
+			} else if is && path.Dir(f.Path) == backup.TokenDir {
+				n.saved.tokens = append(n.saved.tokens, f)
 			}
 		}
 		if err := w.Event(e); err != nil {
@@ -401,6 +404,7 @@ func (w world) fleet(ts *testscript.TestScript, _ bool, hosts []string) {
 		w.t.Cleanup(n.release) // before the machine ends, which waits for it
 		known += sshtest.KnownHosts(server)
 		ts.Setenv("PORT_"+strings.ToUpper(strings.ReplaceAll(name, "-", "")), strconv.Itoa(server.Port()))
+		n.peers = nodes
 		nodes[name] = n
 	}
 	ts.Check(os.WriteFile(ts.MkAbs("known"), []byte(known), 0o600))
@@ -433,6 +437,8 @@ func fakeNodeCmd(ts *testscript.TestScript, _ bool, args []string) {
 		n.hangs, n.hung, n.released = args[2], make(chan struct{}), make(chan struct{})
 	case "backup-config": // prints it
 		fmt.Fprint(ts.Stdout(), n.saved.config)
+	case "reaches": // its balancer relays to an API server, or to none
+		n.reaches(args[2:])
 	case "forgets":
 		delete(n.done, args[2])
 	case "mends":
@@ -470,30 +476,4 @@ func fakeNodeCmd(ts *testscript.TestScript, _ bool, args []string) {
 	default:
 		ts.Fatalf("a node has no %s", args[1])
 	}
-}
-
-// wholeBundle writes a bundle with every artifact, each tiny, and returns the
-// sum of muster-node.
-func wholeBundle(t *testing.T, dir string) string {
-	t.Helper()
-	var artifacts []bundle.Artifact
-	for name, a := range phasestest.Built() {
-		a.License, a.Module = "Apache-2.0", "example.org/"+name
-		for i, f := range a.Files {
-			a.Files[i] = bundletest.Put(t, dir, f.Name, "content of "+f.Name, 0o755)
-		}
-		artifacts = append(artifacts, a)
-	}
-	if err := bundle.Write(dir, artifacts); err != nil {
-		t.Fatal(err)
-	}
-	b, err := bundle.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := b.Lookup("muster-node")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a.Files[0].SHA256
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-project/muster/backup/standby"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote/sshtest"
 )
 
@@ -70,6 +71,7 @@ type savedBackups struct {
 	last       *backup.Run
 	// config is the file that the latest apply has written.
 	config string
+	tokens []step.File
 }
 
 // backups creates backups, lists them, and prints the newest one.
@@ -133,7 +135,7 @@ func (n *fakeNode) standby(c sshtest.Call) int {
 	case strings.HasPrefix(c.Line, "cat /var/lib/muster-standby/"), strings.HasPrefix(c.Line, "head -c "):
 		_, _ = c.Stdout.Write(n.copy.data)
 	case strings.HasPrefix(c.Line, "test -e "):
-		if !n.done["file "+facts.ClusterFile] {
+		if !n.done["file "+facts.ClusterFile] || !strings.HasSuffix(c.Line, facts.ClusterFile) {
 			return 1
 		}
 	case strings.HasPrefix(c.Line, "sh -c "): // adds a key, or prints where sshd listens

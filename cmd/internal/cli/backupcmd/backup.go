@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +32,7 @@ func NewBackupCommand() *cobra.Command {
 		Use: "backup", Short: "List, create and download backups of the cluster",
 		Long: "List, create and download backups of the cluster.\n\n" +
 			"Every control plane creates backups automatically, as configured by `backup:` in the inventory. A backup contains the etcd database, the CA keys and the " +
-			"inventory. Each backup is encrypted, and is verified immediately by a test restore. `muster restore` restores the cluster from a backup.",
+			"inventory. Each backup is encrypted, and is verified immediately by a test restore. Two other hosts keep replicas. `muster restore` restores the cluster from a backup.",
 	}
 	console.AddGroup(cmd, console.Changing, newBackupCreateCommand())
 	console.AddGroup(cmd, console.Reading, NewBackupListCommand("list"), newBackupDownloadCommand())
@@ -70,7 +72,7 @@ func (o *backupListOptions) run(ctx context.Context, c *session.Session, _ []str
 }
 
 // printBackups prints the backups of all control planes. Their names end with the host that
-// has them.
+// has created them.
 func printBackups(out io.Writer, all []cluster.Backup, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "There is no backup yet: `muster backup create` creates one.")
@@ -79,15 +81,22 @@ func printBackups(out io.Writer, all []cluster.Backup, now time.Time) error {
 	t := console.NewTable(out)
 	t.AppendHeader(table.Row{"BACKUP", "AGE", "DATABASE", "REVISION", "RESTORABLE"})
 	var below strings.Builder
+	replicas := map[string]int{} // by host
 	for _, b := range all {
 		name, restorable := strings.TrimSuffix(b.Backup.Name, ".backup"), "yes"
 		if !b.Restorable {
 			restorable = "NO"
 			below.WriteString("\n" + prose.Wrap("", name+": "+b.Problem))
 		}
+		for _, host := range b.Replicas {
+			replicas[host]++
+		}
 		t.AppendRow(table.Row{name, prose.Ago(now.Sub(b.Created)), atomicfile.Size(b.Backup.Size), b.Revision, restorable})
 	}
 	t.Render()
+	for _, host := range slices.Sorted(maps.Keys(replicas)) {
+		fmt.Fprintf(out, "%s has replicas of %d of %s.\n", host, replicas[host], prose.Plural(len(all), "backup"))
+	}
 	_, err := io.WriteString(out, below.String())
 	return err
 }
@@ -112,7 +121,7 @@ func newBackupCreateCommand() *cobra.Command {
 }
 
 func (o *backupCreateOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	keys, err := session.ReadKeys(ctx, o.keyFiles)
+	keys, err := readKeys(ctx, c.Cluster, o.keyFiles)
 	if err != nil {
 		return err
 	}
@@ -153,21 +162,23 @@ func newBackupDownloadCommand() *cobra.Command {
 }
 
 func (o *backupDownloadOptions) run(ctx context.Context, c *session.Session, args []string) error {
-	keys, err := session.ReadKeys(ctx, o.keyFiles)
+	keys, err := readKeys(ctx, c.Cluster, o.keyFiles)
 	if err != nil {
 		return err
 	}
 	all, _, failed := c.Backups(ctx)
+	// While all control planes answer, the newest backup is on one of them, whatever another host claims.
+	original := failed == nil && slices.ContainsFunc(all, func(b cluster.Backup) bool { return b.Restorable && !b.IsReplica() })
 	for _, b := range all {
 		named := len(args) > 0 && strings.TrimSuffix(args[0], ".backup") == strings.TrimSuffix(b.Backup.Name, ".backup")
-		if named || len(args) == 0 && b.Restorable {
+		if named || len(args) == 0 && b.Restorable && (!original || !b.IsReplica()) {
 			return download(ctx, c, b, o.to, keys)
 		}
 	}
 	if len(args) > 0 {
-		return errors.Join(fmt.Errorf("no control plane has a backup %s: `muster backup list` lists them", args[0]), failed)
+		return errors.Join(fmt.Errorf("no host has a backup %s: `muster backup list` lists them", args[0]), failed)
 	}
-	return errors.Join(errors.New("no control plane has a backup that can be restored: `muster backup create` creates one"), failed)
+	return errors.Join(errors.New("no host has a backup that can be restored: `muster backup create` creates one"), failed)
 }
 
 // complete lists the backups of the control planes that answer soon. It asks for no password.
@@ -198,10 +209,17 @@ func download(ctx context.Context, c *session.Session, b cluster.Backup, dir str
 	return c.Resultf("saved %s; `muster restore %s` restores it", saved.Path, cmdline.Quote(saved.Path))
 }
 
-// requireKeys is session.ReadKeys for a command that needs one.
-func requireKeys(ctx context.Context, paths []string) ([]age.Identity, error) {
-	if len(paths) == 0 {
-		return cluster.DefaultKeys()
+// readKeys returns the named private keys or the default ones, and the SSH keys of the inventory.
+func readKeys(ctx context.Context, c *cluster.Cluster, paths []string) ([]age.Identity, error) {
+	keys, err := session.ReadKeys(ctx, paths)
+	return c.WithLoginKeys(keys), err
+}
+
+// requireKeys is readKeys for a command that needs one.
+func requireKeys(ctx context.Context, c *cluster.Cluster, paths []string) ([]age.Identity, error) {
+	keys, err := readKeys(ctx, c, paths)
+	if err == nil && len(keys) == 0 {
+		return cluster.DefaultKeys() // for its error
 	}
-	return session.ReadKeys(ctx, paths)
+	return keys, err
 }

@@ -22,6 +22,7 @@ func (o *failoverOptions) addFlags(cmd *cobra.Command) {
 	session.AddKubeconfig(cmd, &o.failover.Kubeconfig)
 	session.AddKeys(cmd, &o.keys)
 	o.AddDryRun(cmd)
+	addUnverified(cmd, &o.failover.Unverified)
 	o.AddYes(cmd)
 }
 
@@ -74,7 +75,8 @@ func (o *failoverOptions) move(ctx context.Context, c *session.Session, workflow
 		return err
 	}
 	o.failover.Keys, o.failover.Ignore = keys, o.Ignore
-	if err := c.Report(workflow(ctx, o.failover)); err != nil || o.DryRun {
+	err = askIfUnverified(ctx, c.Streams, o.Yes, &o.failover.Unverified, func() error { return c.Report(workflow(ctx, o.failover)) })
+	if err != nil || o.DryRun {
 		return err
 	}
 	if o.failover.Force { // the entry of the kubeconfig stays that of the cluster that serves

@@ -3,6 +3,7 @@
 package backupcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/progress"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/cmdline"
+	"github.com/muster-project/muster/internal/inventoryfile"
 )
 
 type restoreOptions struct {
@@ -35,7 +38,7 @@ func NewRestoreCommand() *cobra.Command {
 			"damaged. Then muster stops the control plane on all hosts, starts etcd and one API server from the backup, and joins " +
 			"the other hosts. Each host keeps its previous etcd data under another name.\n\n" +
 			"If you have no inventory file, the command only writes out the inventory from the backup. To restore on new machines, " +
-			"change the addresses in that file, keep the names and networks, and run the command again.\n\n" +
+			"change the addresses in that file, keep the names and networks, and run the command again. muster refuses while the former control plane still serves: to practice beside it, pass --drill.\n\n" +
 			"Writes made after the backup are lost. Pods on the existing hosts keep running if the backup contains them.",
 		SuggestFor:        []string{"recover"},
 		Args:              cobra.ExactArgs(1),
@@ -47,31 +50,48 @@ func NewRestoreCommand() *cobra.Command {
 	session.AddKeys(cmd, &o.keys)
 	o.AddDryRun(cmd)
 	cmd.Flags().BoolVar(&o.restore.Untested, "untested", false, "use a backup that failed its test")
+	cmd.Flags().BoolVar(&o.restore.Drill, "drill", false, "restore a copy on new machines while the cluster runs; takes its hosts, addresses and backup.copies out of the inventory file")
+	addUnverified(cmd, &o.restore.Unverified)
 	o.AddYes(cmd)
 	return cmd
 }
 
 func (o *restoreOptions) run(ctx context.Context, s console.Streams, args []string) error {
-	archive, err := openBackup(ctx, args[0], o.keys)
+	archive, err := o.openBackup(ctx, args[0])
 	if err != nil {
 		return errors.Join(err, cluster.ErrNothingChanged)
 	}
 	defer archive.Close()
+	return askIfUnverified(ctx, s, o.Yes, &o.restore.Unverified, func() error { return o.use(ctx, s, archive) })
+}
+
+// use restores the backup, or writes its inventory if there is none.
+func (o *restoreOptions) use(ctx context.Context, s console.Streams, archive *backup.Archive) error {
 	if _, err := os.Lstat(o.File); errors.Is(err, fs.ErrNotExist) && !o.DryRun {
-		return cluster.ExtractInventory(archive, o.File, o.restore.Kubeconfig, progress.NewReporter(ctx, s, o.Output).Event)
+		return cluster.ExtractInventory(archive, o.File, o.restore, progress.NewReporter(ctx, s, o.Output).Event)
 	}
 	o.restore.Ignore = o.Ignore
 	return o.With(ctx, s, session.Changes, func(c *session.Session) error {
 		if err := c.Report(c.Restore(ctx, archive, o.restore)); err != nil || o.DryRun {
 			return err
 		}
-		return c.LogIn(ctx, o.restore.Kubeconfig)
+		if !o.restore.Drill {
+			return c.LogIn(ctx, o.restore.Kubeconfig)
+		}
+		own := o.restore.Kubeconfig // whose entry stays that of the cluster that serves
+		own.Context = cmp.Or(own.Context, c.Inventory.Cluster) + "-drill"
+		err := c.LogIn(ctx, own)
+		c.Say("`muster reset -f %s --delete-backups` ends the drill.", cmdline.Quote(c.File))
+		return err
 	})
 }
 
 // openBackup reads and verifies a backup.
-func openBackup(ctx context.Context, path string, keys []string) (*backup.Archive, error) {
-	identities, err := requireKeys(ctx, keys)
+func (o *restoreOptions) openBackup(ctx context.Context, path string) (*backup.Archive, error) {
+	described := cluster.Cluster{}
+	described.Inventory, _, _ = inventoryfile.ReadInstalled(o.File) // there may be none yet
+	described.Options.SSH.Home, _ = os.UserHomeDir()                // DefaultKeys has the error
+	identities, err := requireKeys(ctx, &described, o.keys)
 	if err != nil {
 		return nil, err
 	}

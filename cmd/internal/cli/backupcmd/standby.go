@@ -211,7 +211,7 @@ func (o *standbyTestOptions) run(ctx context.Context, c *session.Session, _ []st
 }
 
 func testStandby(ctx context.Context, c *session.Session, keys []string) error {
-	identities, err := requireKeys(ctx, keys)
+	identities, err := requireKeys(ctx, c.Cluster, keys)
 	if err != nil {
 		return err
 	}

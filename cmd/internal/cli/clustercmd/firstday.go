@@ -43,7 +43,7 @@ func (o *initOptions) start(ctx context.Context, s console.Streams, args []strin
 		return err
 	}
 	err := o.With(ctx, s, session.Changes, run)
-	if offer && !o.Yes && s.Attended() && o.addPrepare(ctx, s) {
+	if offer && !o.Yes && !o.DryRun && s.Attended() && o.addPrepare(ctx, s) {
 		return o.With(ctx, s, session.Changes, run)
 	}
 	return err
@@ -87,6 +87,9 @@ func (o *initOptions) localInventory(ctx context.Context, s console.Streams) err
 		return fmt.Errorf("%s describes other machines: run `muster init` for those, or name a new file with --file", o.File)
 	default:
 		return err
+	}
+	if o.DryRun {
+		return fmt.Errorf("a dry run needs an inventory, and does not write %s: run the command without --dry-run", o.File)
 	}
 	text, err := describeThisMachine(ctx)
 	if err != nil {

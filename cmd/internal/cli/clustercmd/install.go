@@ -41,6 +41,7 @@ func NewInitCommand() *cobra.Command {
 	session.AddKubeconfig(cmd, &o.kube)
 	cmd.Flags().BoolVar(&o.local, "local", false, "make this machine a cluster of one, without SSH; writes the inventory if there is none")
 	o.AddYes(cmd)
+	o.AddDryRun(cmd)
 	return cmd
 }
 
@@ -48,10 +49,25 @@ func (o *initOptions) run(ctx context.Context, c *session.Session, _ []string) e
 	if err := c.Report(c.Init(ctx, o.Ignore...)); err != nil {
 		return err
 	}
+	if o.DryRun {
+		return nil
+	}
+	defer reportBackups(ctx, c)
 	if err := c.LogIn(ctx, o.kube); err != nil {
 		return fmt.Errorf("cluster %s runs, but is not in your kubeconfig: %w", c.Inventory.Cluster, err)
 	}
 	return nil
+}
+
+// reportBackups prints the last lines of an install: where the key of the backups is.
+func reportBackups(ctx context.Context, c *session.Session) {
+	text, err := c.SecureFirstBackup(ctx)
+	if err != nil { // the cluster works
+		c.Warn(err.Error())
+	}
+	if text != "" {
+		c.Say("%s", text)
+	}
 }
 
 type joinOptions struct{ session.Flags }
@@ -71,6 +87,7 @@ func NewJoinCommand() *cobra.Command {
 	}
 	o.AddRun(cmd)
 	o.AddYes(cmd)
+	o.AddDryRun(cmd)
 	return cmd
 }
 
@@ -106,6 +123,7 @@ func newOnePhaseCommand(phase phases.Phase) *cobra.Command {
 	}
 	o.AddRun(cmd)
 	o.AddYes(cmd)
+	o.AddDryRun(cmd)
 	return cmd
 }
 

@@ -94,7 +94,7 @@ func AddKubeconfig(cmd *cobra.Command, k *cluster.Kubeconfig) {
 
 // AddKeys adds --key.
 func AddKeys(cmd *cobra.Command, keys *[]string) {
-	cmd.Flags().StringSliceVar(keys, "key", nil, "private keys to decrypt the backup with (default: muster's own key, then ~/.ssh/id_ed25519 and id_rsa)")
+	cmd.Flags().StringSliceVar(keys, "key", nil, "private keys to decrypt the backup with (default: muster's own key, then ~/.ssh/id_ed25519, id_rsa and the inventory's SSH keys)")
 }
 
 // ReadKeys reads the named private keys. Without names it returns the default ones, which need not exist.

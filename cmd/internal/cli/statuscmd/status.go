@@ -67,7 +67,8 @@ func (o *statusOptions) run(ctx context.Context, c *session.Session, args []stri
 		c.Warn(cmp.Or(pools.LeftOutWarning(c.Inventory, name), cluster.UnlistedWarning(name)))
 	}
 	err = console.PrintAs(c.Out, o.Output, st, printStatus)
-	c.Warn(st.Backup.KeyWarning(keys))
+	c.Warn(st.Backup.KeyWarning(c.WithLoginKeys(keys)))
+	c.Warn(st.BackupRisk)
 	if err == nil && !st.Healthy {
 		return fmt.Errorf("cluster %s is not healthy", c.Inventory.Cluster)
 	}
