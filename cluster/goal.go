@@ -27,7 +27,7 @@ import (
 )
 
 // Goal is what a plan achieves: Converge, Adopt, Remove, Replace, Maintain, Rolling, Recover, Restore,
-// UpgradeEtcd, DowngradeEtcd, RotateCA, RotateKeys, Undo, Reset, Sample, PutAside, Standby, EndStandby or StandDown.
+// UpgradeEtcd, DowngradeEtcd, RotateCA, RotateKeys, Revoke, Undo, Reset, Sample, PutAside, Standby, EndStandby or StandDown.
 type Goal interface {
 	// validate returns what is wrong with the goal in any state of the cluster.
 	validate(inv inventory.Inventory) error
@@ -100,7 +100,8 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 		Decrypt:   decrypt,
 		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
-		BackupRecipients: c.recipients(s), Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
+		BackupRecipients: c.recipients(s), BackupTokens: c.operator.tokens,
+		Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),
 		CARotation: s.currentRotation(), AddonVolumes: s.addonVolumes, ImageSteps: s.images, DependentClaims: s.dependentClaims,
 		PoliciesPostponed: s.policies.postponed,
 	}, joining)

@@ -153,7 +153,7 @@ func TestExtractedSourcesGiveTheSameModes(t *testing.T) {
 hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]}`),
 	})
 	dir := t.TempDir()
-	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), Kubeconfig{Path: filepath.Join(dir, "config")}, func(Event) {}); err != nil {
+	if err := ExtractInventory(a, filepath.Join(dir, "muster.yaml"), RestoreOptions{Kubeconfig: Kubeconfig{Path: filepath.Join(dir, "config")}, Unverified: true}, func(Event) {}); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]os.FileMode{"token": 0o600, "hosts": 0o644} {
