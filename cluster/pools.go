@@ -81,6 +81,8 @@ type ScaleOptions struct {
 	Sizes map[string]int
 	// Resume ends the pause that follows a restore or a failover, after a question.
 	Resume bool
+	// DryRun reports the question as an event, and returns the status that the pools would have.
+	DryRun bool
 }
 
 // Scale records the sizes of pools, and returns the status of all. It does not wait: the control planes
@@ -109,7 +111,11 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if err != nil {
 		return nil, err
 	}
-	written, err := query.Kubectl(ctx, c.Inventory, c.shell(), on, "patch", "--namespace="+kube.System, "configmap", pools.ConfigMap, "--type=merge", "--output=json", "--patch="+string(patch))
+	args := []string{"patch", "--namespace=" + kube.System, "configmap", pools.ConfigMap, "--type=merge", "--output=json", "--patch=" + string(patch)}
+	if o.DryRun {
+		args = append(args, "--dry-run=server")
+	}
+	written, err := query.Kubectl(ctx, c.Inventory, c.shell(), on, args...)
 	if err != nil {
 		return nil, fmt.Errorf("write the records of the pools: %w", err)
 	}
@@ -161,6 +167,10 @@ func (c *Cluster) scaleEntries(ctx context.Context, records pools.Records, o Sca
 	text := fmt.Sprintf("The pools are paused: %s. Do not continue if another copy of cluster %s still runs, as in a drill.", records.Paused, c.Inventory.Cluster)
 	if len(members) > 0 {
 		text += " This cluster will take over the following machines, and delete those that are not its nodes: " + prose.ShortList(members) + "."
+	}
+	if o.DryRun {
+		c.note(text)
+		return entries, nil
 	}
 	return entries, c.ask(ctx, Question{Text: text})
 }

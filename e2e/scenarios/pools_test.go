@@ -189,6 +189,7 @@ func (p pooled) restore(t *testing.T) {
 	p.muster(t, "backup", "download", "--to", p.dir)
 	t.Log(p.muster(t, "restore", p.backupFile(t), "--yes"))
 	p.muster(t, "scale", "batch", "0")
+	p.muster(t, "scale", "--resume", "--dry-run")
 	if r := p.run(t, "muster", "", "status"); r.code != 1 || !strings.Contains(r.stdout, "the pools are paused") || strings.Contains(r.stderr, "muster remove") {
 		t.Errorf("status: %s", r)
 	}

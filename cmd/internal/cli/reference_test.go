@@ -35,6 +35,9 @@ func TestReference(t *testing.T) {
 				t.Fatal(err)
 			}
 			pages.WriteString("```\n")
+			if c.Flag("yes") != nil && c.Flag("dry-run") == nil {
+				t.Errorf("%s can ask, and lacks --dry-run", path)
+			}
 			walk(c)
 		}
 	}

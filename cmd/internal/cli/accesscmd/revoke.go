@@ -91,8 +91,7 @@ func newRevokeCommand() *cobra.Command {
 	}
 	o.Add(cmd)
 	console.AddOutput(cmd, &o.Output)
-	o.AddYes(cmd)
-	o.AddDryRun(cmd)
+	o.AddConsent(cmd)
 	return cmd
 }
 

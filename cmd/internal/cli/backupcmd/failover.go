@@ -21,9 +21,8 @@ func (o *failoverOptions) addFlags(cmd *cobra.Command) {
 	o.AddRun(cmd)
 	session.AddKubeconfig(cmd, &o.failover.Kubeconfig)
 	session.AddKeys(cmd, &o.keys)
-	o.AddDryRun(cmd)
 	addUnverified(cmd, &o.failover.Unverified)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 }
 
 func newFailoverCommand() *cobra.Command {

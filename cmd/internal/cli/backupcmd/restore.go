@@ -48,11 +48,10 @@ func NewRestoreCommand() *cobra.Command {
 	o.AddRun(cmd)
 	session.AddKubeconfig(cmd, &o.restore.Kubeconfig)
 	session.AddKeys(cmd, &o.keys)
-	o.AddDryRun(cmd)
 	cmd.Flags().BoolVar(&o.restore.Untested, "untested", false, "use a backup that failed its test")
 	cmd.Flags().BoolVar(&o.restore.Drill, "drill", false, "restore a copy on new machines while the cluster runs; takes its hosts, addresses and backup.copies out of the inventory file")
 	addUnverified(cmd, &o.restore.Unverified)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 	return cmd
 }
 

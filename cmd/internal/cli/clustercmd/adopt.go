@@ -37,8 +37,7 @@ func NewAdoptCommand() *cobra.Command {
 	o.Add(cmd)
 	session.AddIgnore(cmd, &o.Ignore)
 	session.AddDrain(cmd, &o.goal.Drain)
-	o.AddYes(cmd)
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the findings and the steps, and change nothing")
+	o.AddConsent(cmd)
 	return cmd
 }
 

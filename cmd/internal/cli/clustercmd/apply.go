@@ -35,7 +35,7 @@ func NewApplyCommand() *cobra.Command {
 			"unless no other node could take its pods. A patch upgrade leaves pods running. `muster rollback` returns to the previous version.\n\n" +
 			"If the bundle has the next minor version of etcd, muster first upgrades the etcd members in a separate run.\n\n" +
 			"If the inventory omits something that the last applied inventory had, muster lists these removals first and, on a terminal, " +
-			"asks you to confirm. A host that loses a role is drained, reset and reinstalled after you confirm.\n\n" +
+			"asks you to confirm. An outdated inventory, and a change that loses data, always need your confirmation or --yes. A host that loses a role is drained, reset and reinstalled after you confirm.\n\n" +
 			"Unreachable hosts are skipped and reported, and the exit code is then 6. If etcd has no " +
 			"quorum and this run cannot restore it, muster changes nothing.\n\n" +
 			"The command also renews certificates that are due, although hosts normally renew their own.",
@@ -44,7 +44,7 @@ func NewApplyCommand() *cobra.Command {
 	}
 	o.AddRun(cmd)
 	session.AddConverge(cmd, &o.apply.Converge)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 	cmd.Flags().BoolVar(&o.apply.All, "all", false, "change nothing unless every host can be reached")
 	cmd.Flags().BoolVar(&o.keepFailed, "keep-failed", false, "do not revert a change that breaks a host, so that you can debug it")
 	return cmd

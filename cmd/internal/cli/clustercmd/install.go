@@ -40,8 +40,7 @@ func NewInitCommand() *cobra.Command {
 	o.AddRun(cmd)
 	session.AddKubeconfig(cmd, &o.kube)
 	cmd.Flags().BoolVar(&o.local, "local", false, "make this machine a cluster of one, without SSH; writes the inventory if there is none")
-	o.AddYes(cmd)
-	o.AddDryRun(cmd)
+	o.AddConsent(cmd)
 	return cmd
 }
 
@@ -86,8 +85,7 @@ func NewJoinCommand() *cobra.Command {
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)
-	o.AddYes(cmd)
-	o.AddDryRun(cmd)
+	o.AddConsent(cmd)
 	return cmd
 }
 
@@ -122,8 +120,7 @@ func newOnePhaseCommand(phase phases.Phase) *cobra.Command {
 		RunE:    o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)
-	o.AddYes(cmd)
-	o.AddDryRun(cmd)
+	o.AddConsent(cmd)
 	return cmd
 }
 

@@ -147,8 +147,7 @@ func NewReplaceCommand() *cobra.Command {
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.AddRun(cmd)
-	o.AddDryRun(cmd)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local volumes")
 	return cmd
 }

@@ -36,8 +36,7 @@ func NewUndoCommand() *cobra.Command {
 		RunE:       o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
-	o.AddYes(cmd)
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print what would be undone, and change nothing")
+	o.AddConsent(cmd)
 	return cmd
 }
 

@@ -44,8 +44,7 @@ func NewUpgradeCommand() *cobra.Command {
 	o.AddRun(cmd)
 	o.version.Drain = new(leave.Drain)
 	session.AddDrain(cmd, o.version.Drain)
-	o.AddYes(cmd)
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "run the checks, and change nothing")
+	o.AddConsent(cmd)
 	return cmd
 }
 
@@ -95,7 +94,7 @@ func NewRollbackCommand() *cobra.Command {
 	o.AddRun(cmd)
 	o.version.Drain = new(leave.Drain)
 	session.AddDrain(cmd, o.version.Drain)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 	cmd.Flags().StringVar(&o.version.To, "to", "", "`version` to return to (default: the previous version, which is still stored on the control planes)")
 	cmd.Flags().StringVar(&o.etcd, "etcd", "", "roll back etcd instead of Kubernetes, to the version in this earlier `bundle`")
 	cmd.MarkFlagsMutuallyExclusive("to", "etcd")

@@ -26,7 +26,7 @@ type fleetApplyOptions struct {
 	fleetFlags
 	waves    string
 	settle   time.Duration
-	yes      bool
+	consent  session.Flags
 	goal     cluster.Converge
 	strategy fleet.Strategy
 }
@@ -54,7 +54,7 @@ func newFleetApplyCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&o.goal.AcceptUpgrade, "accept-upgrade", false, "enable the APIs of the new Kubernetes version; you cannot roll back afterwards")
 	cmd.Flags().StringVar(&o.waves, "waves", "canary,10%,50%,100%", "list of `waves`, each given as the share of all clusters that are done when it ends")
 	cmd.Flags().DurationVar(&o.settle, "settle", time.Minute, "how long a wave's clusters must stay healthy before the next wave starts")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
+	o.consent.AddConsent(cmd)
 	return cmd
 }
 
@@ -76,6 +76,10 @@ func (o *fleetApplyOptions) run(ctx context.Context, s console.Streams, paths []
 	if err := r.announce(r.Previews, r.Left); err != nil {
 		return err
 	}
+	if o.consent.DryRun {
+		fmt.Fprintln(s.Err, "Dry run: nothing was changed.")
+		return fleetErrors(r.Previews, "with hosts that are not fit")
+	}
 	pending := slices.DeleteFunc(slices.Clone(r.Previews), func(a fleet.Answer[fleet.Preview]) bool { return a.Err != nil || !r.Pending(a.Cluster) })
 	if len(pending) == 0 {
 		if err := fleetErrors(r.Previews, "with hosts that are not fit"); err != nil {
@@ -83,7 +87,7 @@ func (o *fleetApplyOptions) run(ctx context.Context, s console.Streams, paths []
 		}
 		return r.rollout(ctx) // which checks whether all are healthy
 	}
-	if !o.yes {
+	if !o.consent.Yes {
 		question := fmt.Sprintf("\n%d of %s change, in %s. Type yes to continue: ", len(pending), prose.Plural(len(r.Previews), "cluster"), prose.Plural(len(r.Waves), "wave"))
 		if err := s.Typed(ctx, question, "yes"); err != nil {
 			return err

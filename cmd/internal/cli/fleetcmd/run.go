@@ -64,7 +64,7 @@ func (r *fleetRun) rollout(ctx context.Context) error {
 // confirm answers a question that the proposal has not shown.
 func (r *fleetRun) confirm(_ context.Context, q cluster.Question) error {
 	shown := func(a fleet.Answer[fleet.Preview]) bool { return a.Value != nil && a.Value.Question == q.Text }
-	if r.flags.yes || q.Optional || slices.ContainsFunc(r.Previews, shown) {
+	if r.flags.consent.Yes || q.Optional || slices.ContainsFunc(r.Previews, shown) {
 		return nil
 	}
 	return fmt.Errorf("not confirmed: %s Run the same command again to review it", q.Text)

@@ -44,19 +44,19 @@ func (f *Flags) AddRun(cmd *cobra.Command) {
 
 // AddLoss adds the flags of a command that deletes what cannot be created again.
 func (f *Flags) AddLoss(cmd *cobra.Command) {
-	f.AddYes(cmd)
-	f.AddDryRun(cmd)
+	f.AddConsent(cmd)
 	console.AddOutput(cmd, &f.Output)
 }
 
-// AddYes adds --yes.
-func (f *Flags) AddYes(cmd *cobra.Command) {
+// AddConsent adds the flags of a command that can ask: --yes and --dry-run.
+func (f *Flags) AddConsent(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.Yes, "yes", false, "do not ask for confirmation")
+	f.AddDryRun(cmd)
 }
 
 // AddDryRun adds --dry-run.
 func (f *Flags) AddDryRun(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "print what would be lost, and change nothing")
+	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "run the checks, print what would happen, and change nothing")
 }
 
 // AddIgnore adds --ignore.

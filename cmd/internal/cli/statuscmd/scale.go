@@ -38,7 +38,7 @@ func NewScaleCommand() *cobra.Command {
 		RunE:       o.RunE(session.Browses, o.run),
 	}
 	o.Add(cmd)
-	o.AddYes(cmd)
+	o.AddConsent(cmd)
 	console.AddOutput(cmd, &o.Output)
 	cmd.Flags().BoolVar(&o.Resume, "resume", false, "end the pause of all pools that follows a restore or a failover")
 	return cmd
@@ -66,9 +66,13 @@ type poolsJSON struct {
 }
 
 func (o *scaleOptions) run(ctx context.Context, c *session.Session, _ []string) error {
+	o.ScaleOptions.DryRun = o.Flags.DryRun
 	all, err := c.Scale(ctx, o.ScaleOptions)
 	if err != nil {
 		return err
+	}
+	if o.Flags.DryRun {
+		defer c.Say("Dry run: nothing was changed.")
 	}
 	return console.PrintAs(c.Out, o.Output, poolsJSON{"muster/scale/v1", all}, printPools)
 }
