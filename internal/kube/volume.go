@@ -97,7 +97,7 @@ func (v PinnedVolume) String() string {
 }
 
 // PinnedVolumes returns the volumes that have a node affinity and have ever been bound. Hosts count as nodes
-// even if their Node objects have been deleted.
+// even if their Node objects have been deleted, or have not got the labels of their kubelets yet.
 func PinnedVolumes(get Get, hosts ...string) ([]PinnedVolume, error) {
 	volumes, err := List[Volume](get, Volumes)
 	volumes = slices.DeleteFunc(volumes, func(v Volume) bool {
@@ -110,7 +110,7 @@ func PinnedVolumes(get Get, hosts ...string) ([]PinnedVolume, error) {
 	for _, name := range hosts {
 		nodes[name] = labels.Set{"kubernetes.io/hostname": name}
 	}
-	if err := Each(get, Nodes, func(n Any) { nodes[n.Metadata.Name] = n.Metadata.Labels }); err != nil {
+	if err := Each(get, Nodes, func(n Any) { nodes[n.Metadata.Name] = labels.Merge(nodes[n.Metadata.Name], n.Metadata.Labels) }); err != nil {
 		return nil, err
 	}
 	claims, err := claimsByVolume(get)
