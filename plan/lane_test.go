@@ -267,7 +267,7 @@ func TestSlotsAreReported(t *testing.T) {
 		if got := fmt.Sprint(waiting); got != "map[b/runtime:[a] c/runtime:[a]]" {
 			t.Errorf("waiting: %s", got)
 		}
-		const text = "b: runtime: break: b/runtime broke\n" +
+		const text = "b: runtime: failed at \"break\": b/runtime broke\n" +
 			"c is not restarted, to keep the rest of lane workers up: b is down or unfinished; repair that first and run the same command again"
 		if err == nil || err.Error() != text {
 			t.Errorf("got  %v\nwant %s", err, text)

@@ -57,7 +57,7 @@ func TestRunnerLosesNoError(t *testing.T) {
 	if !errors.Is(err, refused) || !errors.Is(err, broke) {
 		t.Errorf("causes are lost: %v", err)
 	}
-	want := "a: etcd: connection refused\nb: etcd: connection broke off\nc: etcd: second of c/etcd: no room"
+	want := "a: etcd: connection refused\nb: etcd: connection broke off\nc: etcd: failed at \"second of c/etcd\": no room"
 	if err.Error() != want {
 		t.Errorf("got  %s\nwant %s", err, want)
 	}

@@ -108,9 +108,6 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	lists := addOccasional(root, "More commands for hosts and the cluster:", newClusterCommand) + "\n\n" +
 		addOccasional(root, "Commands for problems with Services, pods or the network:", newDebugCommand)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if cmd.Name() == "apply" && strings.HasSuffix(err.Error(), "--dry-run") {
-			return fmt.Errorf("%w; `%s plan` shows what apply would change", err, cmd.Parent().CommandPath())
-		}
 		return fmt.Errorf("%w; `%s --help` lists the flags", err, cmd.CommandPath())
 	})
 	finish(root)

@@ -62,7 +62,6 @@ func TestHelpShowsTheManual(t *testing.T) {
 		{"help emergencies fire", "quorum-is-lost", "Usage:", exit.Error},
 		{"__complete jo", "join", "cluster join", exit.OK},
 		{"__complete help emer", "emergencies", "etcd", exit.OK},
-		{"apply --dry-run", "`muster plan`", "Usage:", exit.Error},
 	} {
 		var out strings.Builder
 		code := run(t.Context(), strings.Fields(c.command), console.Streams{Out: &out, Err: &out})
