@@ -55,31 +55,31 @@ func keyOf(t step.Touch) touchKey { return touchKey{t.Kind, t.Name} }
 // Entry is one line of the journal.
 type Entry struct {
 	// Format is increased, from 0, for an entry that older programs would undo wrongly.
-	Format int `json:",omitempty"`
-	Time   time.Time
-	Step   string
-	Before *Before `json:",omitempty"` // nil: the step was done
+	Format int       `json:"Format,omitempty"`
+	Time   time.Time `json:"Time"`
+	step.Ref
+	Before *Before `json:"Before,omitempty"` // nil: the step was done
 }
 
 // Before is the former state of one file, unit, user or setting.
 type Before struct {
 	step.Touch
-	Existed bool
-	Mode    fs.FileMode `json:",omitempty"`
-	UID     int         `json:",omitempty"`
-	GID     int         `json:",omitempty"`
-	Target  string      `json:",omitempty"` // of a link
-	Saved   string      `json:",omitempty"` // name below StateDir/before
-	Value   string      `json:",omitempty"` // of a sysctl
-	Enabled bool        `json:",omitempty"` // of a unit
-	Active  bool        `json:",omitempty"`
+	Existed bool        `json:"Existed"`
+	Mode    fs.FileMode `json:"Mode,omitempty"`
+	UID     int         `json:"UID,omitempty"`
+	GID     int         `json:"GID,omitempty"`
+	Target  string      `json:"Target,omitempty"`  // of a link
+	Saved   string      `json:"Saved,omitempty"`   // name below StateDir/before
+	Value   string      `json:"Value,omitempty"`   // of a sysctl
+	Enabled bool        `json:"Enabled,omitempty"` // of a unit
+	Active  bool        `json:"Active,omitempty"`
 	// Returned marks the entry that a reset writes before it restores a path that
 	// was moved aside: earlier entries of the path, and of paths below it, are undone.
-	Returned bool `json:",omitempty"`
+	Returned bool `json:"Returned,omitempty"`
 	// Holds lists what a directory held before the cluster owned it, as paths below it.
 	// A path that ends in a slash stands for everything in that directory. Holds is nil
 	// if the directory was not read.
-	Holds []string `json:",omitzero"`
+	Holds []string `json:"Holds,omitzero"`
 }
 
 func journalPath(h *host.Host) string { return h.Path(step.JournalPath) }
@@ -132,7 +132,7 @@ func (j *Journal) noteReturned(path string) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	note := Before{Touch: step.Touch{Kind: step.TouchMoved, Name: path}, Existed: true, Returned: true}
-	if err := j.append(Entry{Time: j.host.Now(), Step: "reset", Before: &note}); err != nil {
+	if err := j.append(Entry{Time: j.host.Now(), Ref: step.Ref{Step: "reset"}, Before: &note}); err != nil {
 		return err
 	}
 	maps.DeleteFunc(j.known, func(_ touchKey, b Before) bool { return b.within(path) })
@@ -179,7 +179,7 @@ func ReadJournal(h *host.Host) ([]Entry, error) {
 // Intend records the state of what s is about to overwrite, and returns when it is on
 // disk. Before the first step of an install it also saves a snapshot of the host and k.
 func (j *Journal) Intend(ctx context.Context, h *host.Host, k Kernel, s step.Step) error {
-	return j.note(ctx, h, k, s.String(), s.Touches())
+	return j.note(ctx, h, k, step.RefOf(s), s.Touches())
 }
 
 // Claim records the directories that the cluster owns entirely from now on, for a step
@@ -189,14 +189,14 @@ func (j *Journal) Claim(ctx context.Context, h *host.Host, k Kernel, s step.Step
 	if len(whole) == 0 {
 		return nil
 	}
-	return j.note(ctx, h, k, s.String(), whole)
+	return j.note(ctx, h, k, step.RefOf(s), whole)
 }
 
 func wholeTouches(s step.Step) []step.Touch {
 	return slices.DeleteFunc(s.Touches(), func(t step.Touch) bool { return !t.Whole })
 }
 
-func (j *Journal) note(ctx context.Context, h *host.Host, k Kernel, by string, touches []step.Touch) error {
+func (j *Journal) note(ctx context.Context, h *host.Host, k Kernel, by step.Ref, touches []step.Touch) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	touches, err := j.realPaths(touches)
@@ -216,7 +216,7 @@ func (j *Journal) note(ctx context.Context, h *host.Host, k Kernel, by string, t
 		if before == nil {
 			continue
 		}
-		if err := j.append(Entry{Time: h.Now(), Step: by, Before: before}); err != nil {
+		if err := j.append(Entry{Time: h.Now(), Ref: by, Before: before}); err != nil {
 			return err
 		}
 		j.known[keyOf(t)] = *before
@@ -326,7 +326,7 @@ func (j *Journal) close() error {
 func (j *Journal) Did(s step.Step) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.append(Entry{Time: j.host.Now(), Step: s.String()})
+	return j.append(Entry{Time: j.host.Now(), Ref: step.RefOf(s)})
 }
 
 // open opens the file if it is not open yet.

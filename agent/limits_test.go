@@ -19,11 +19,11 @@ import (
 )
 
 // appendEnds adds the ends of steps to the journal, one second apart.
-func (h *testHost) appendEnds(steps ...string) {
+func (h *testHost) appendEnds(steps ...step.Step) {
 	h.T.Helper()
 	var text strings.Builder
 	for i, s := range steps {
-		if err := json.NewEncoder(&text).Encode(agent.Entry{Time: time.Unix(int64(i), 0).UTC(), Step: s}); err != nil {
+		if err := json.NewEncoder(&text).Encode(agent.Entry{Time: time.Unix(int64(i), 0).UTC(), Ref: step.RefOf(s)}); err != nil {
 			h.T.Fatal(err)
 		}
 	}
@@ -37,10 +37,10 @@ func TestJournalOfTenYears(t *testing.T) {
 	h.mustApply(conf("a"), step.File{Path: "/etc/other.conf", Mode: 0o644})
 	states := befores(h)
 
-	read := []string{conf("").String(), step.Module{Name: "br_netfilter"}.String(), step.Firewall{}.String(), step.PolicyModule{}.String(), step.NoSwap{}.String()}
+	read := step.List{conf(""), step.Module{Name: "br_netfilter"}, step.Firewall{}, step.PolicyModule{}, step.NoSwap{}}
 	ends := slices.Concat(read, read)
 	for i := range 10 * 365 * 20 / 2 {
-		ends = append(ends, fmt.Sprintf("object /api/v1/nodes/worker-%05d", i), fmt.Sprintf("file /etc/muster/hosts/worker-%05d", i))
+		ends = append(ends, step.Object{Path: "/api/v1/nodes", Name: fmt.Sprintf("worker-%05d", i)}, step.File{Path: fmt.Sprintf("/etc/muster/hosts/worker-%05d", i)})
 	}
 	installed := h.Read(journalFile)
 	h.appendEnds(ends...)
@@ -58,12 +58,12 @@ func TestJournalOfTenYears(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, s := range read {
-		last := agent.Entry{Time: time.Unix(int64(len(read)+i), 0).UTC(), Step: s}
+		last := agent.Entry{Time: time.Unix(int64(len(read)+i), 0).UTC(), Ref: step.RefOf(s)}
 		if !slices.Contains(entries, last) {
 			t.Errorf("the last end of %q is deleted", s)
 		}
 	}
-	if last := entries[len(entries)-1]; last.Step != "file /etc/other.conf" {
+	if last := entries[len(entries)-1]; last.Key != "/etc/other.conf" {
 		t.Errorf("the last entry is %+v", last)
 	}
 

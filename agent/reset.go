@@ -117,18 +117,18 @@ func startedUnits(entries []Entry) bool {
 
 // begun reports whether the journal has an entry of a step, which Journal.needsEnd has to list.
 func begun(entries []Entry, s step.Step) bool {
-	return slices.ContainsFunc(entries, func(e Entry) bool { return e.Step == s.String() })
+	return slices.ContainsFunc(entries, func(e Entry) bool { return e.Identify() == step.IDOf(s) })
 }
 
-// needsEnd reports whether this release or an earlier one reads the entry for the end of a step: in a reset, or to
-// find the edits of a file that has no checksum (package step, lastExecuted).
-func (j *Journal) needsEnd(text string) bool {
-	if name, isFile := strings.CutPrefix(text, step.File{}.String()); isFile {
-		_, err := os.Lstat(j.host.Path(name))
+// needsEnd reports whether the entry for the end of a step is read: in a reset, or to find the edits of a file that has
+// no checksum (package step, lastExecuted).
+func (j *Journal) needsEnd(id step.ID) bool {
+	if id.Kind == step.IDOf(step.File{}).Kind {
+		_, err := os.Lstat(j.host.Path(id.Key))
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	read := step.List{step.Module{}, step.Firewall{}, step.PolicyModule{}, step.NoSwap{}}
-	return slices.ContainsFunc(read, func(s step.Step) bool { return strings.HasPrefix(text, s.String()) })
+	return slices.ContainsFunc(read, func(s step.Step) bool { return step.IDOf(s).Kind == id.Kind })
 }
 
 // unloadBridgeFilter unloads br_netfilter if muster has loaded it. Other modules have no effect

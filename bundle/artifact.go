@@ -32,28 +32,28 @@ const (
 
 // Artifact is a program or an image that muster installs, with its origin.
 type Artifact struct {
-	Name    string // unique in its bundle, such as "containerd"
-	Version string // as its project writes it, without a leading v
-	Kind    Kind
-	Group   string // Core, Test, Addon, Client or Peer
+	Name    string `json:"Name"`    // unique in its bundle, such as "containerd"
+	Version string `json:"Version"` // as its project writes it, without a leading v
+	Kind    Kind   `json:"Kind"`
+	Group   string `json:"Group"` // Core, Test, Addon, Client or Peer
 
-	License   string // SPDX expression
-	Module    string // the Go module and version, or the other source, that it was built from
-	Toolchain string // the compiler, such as "go1.26.8"; empty if muster did not compile it
+	License   string `json:"License"`   // SPDX expression
+	Module    string `json:"Module"`    // the Go module and version, or the other source, that it was built from
+	Toolchain string `json:"Toolchain"` // the compiler, such as "go1.26.8"; empty if muster did not compile it
 
-	Ref   string // image reference; images only
-	Files []File // sorted by name; one for an image
+	Ref   string `json:"Ref"`   // image reference; images only
+	Files []File `json:"Files"` // sorted by name; one for an image
 }
 
 // File is one file of an artifact.
 type File struct {
-	Name   string      // base name: no directory
-	Mode   fs.FileMode // permission bits only
-	SHA256 string      // of the content; 64 hex digits
-	Size   int64       // of the content, in bytes
+	Name   string      `json:"Name"`   // base name: no directory
+	Mode   fs.FileMode `json:"Mode"`   // permission bits only
+	SHA256 string      `json:"SHA256"` // of the content; 64 hex digits
+	Size   int64       `json:"Size"`   // of the content, in bytes
 
-	Blob     string // sha256 of the stored zstd blob; 64 hex digits
-	BlobSize int64  // in bytes
+	Blob     string `json:"Blob"`     // sha256 of the stored zstd blob; 64 hex digits
+	BlobSize int64  `json:"BlobSize"` // in bytes
 }
 
 // Size returns the size of an artifact's unpacked files, in bytes.

@@ -26,10 +26,12 @@ type Call struct {
 
 // Credentials are the host's files that authenticate a client to an API server.
 type Credentials struct {
-	Server        string // https://host:port
-	CA, Cert, Key string // paths
+	Server string `json:"Server"` // https://host:port
+	CA     string `json:"CA"`
+	Cert   string `json:"Cert"`
+	Key    string `json:"Key"` // paths
 	// Kubeconfig is the path of a file that contains the certificate and its key, instead of Cert and Key.
-	Kubeconfig string `json:",omitempty"`
+	Kubeconfig string `json:"Kubeconfig,omitempty"`
 }
 
 // StatusError is a response of the API server with a status other than 2xx.

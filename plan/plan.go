@@ -59,6 +59,14 @@ func (t Task) About() string {
 	return t.Host
 }
 
+// Step returns the step that an event is about, or nil if a host has sent an invalid index.
+func (t Task) Step(e step.Event) step.Step {
+	if e.Index < 0 || e.Index >= len(t.Steps) {
+		return nil
+	}
+	return t.Steps[e.Index]
+}
+
 // Plan has the tasks of a run. Tasks that could start at the same time start in this
 // order.
 type Plan struct {

@@ -205,7 +205,7 @@ func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 		}
 		s.ask = false // the host has begun
 		begin()
-		if !waits(t, e.Index) {
+		if _, waits := t.Step(e).(step.Condition); !waits {
 			s.counts[e.State]++
 		}
 		if e.State == step.Waiting {
@@ -240,22 +240,11 @@ func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 // wouldChange notes a step that a check has found not to be done.
 func (s *state) wouldChange(e step.Event) {
 	s.pending = append(s.pending, e)
-	if e.Index >= 0 && e.Index < len(s.task.Steps) {
-		if d, drains := s.task.Steps[e.Index].(step.Drain); drains {
-			s.drains = append(s.drains, d.Node)
-			return
-		}
+	if d, drains := s.task.Step(e).(step.Drain); drains {
+		s.drains = append(s.drains, d.Node)
+		return
 	}
 	s.mayRestart = s.mayRestart || e.Restarts
-}
-
-// waits reports whether a step is a condition, which is not counted as a change.
-func waits(t Task, index int) bool {
-	if index < 0 || index >= len(t.Steps) {
-		return false
-	}
-	_, is := t.Steps[index].(step.Condition)
-	return is
 }
 
 func (r *run) emit(e Event) {

@@ -28,10 +28,10 @@ const (
 
 // Trial is a change of a host that has not passed the gate. The host stores it until a run has tested the host.
 type Trial struct {
-	Run   history.Run
-	State TrialState `json:",omitempty"`
+	Run   history.Run `json:"Run"`
+	State TrialState  `json:"State,omitempty"`
 	// Before has the probes of the host before the change.
-	Before diagnose.Probes `json:",omitempty"`
+	Before diagnose.Probes `json:"Before,omitempty"`
 	// OnlyObjects limits an undo to the objects of the API.
-	OnlyObjects bool `json:",omitempty"`
+	OnlyObjects bool `json:"OnlyObjects,omitempty"`
 }

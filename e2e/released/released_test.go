@@ -9,10 +9,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/agent"
+	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/agent/records"
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/bundle"
@@ -20,6 +22,8 @@ import (
 	"github.com/muster-project/muster/etcd/member"
 	"github.com/muster-project/muster/facts"
 	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/pools/revision"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan/history"
@@ -165,4 +169,47 @@ func (s samples) testShim(t *testing.T) {
 	again, err := json.MarshalIndent(state, "", " ")
 	must(t, err)
 	keepsLines(t, sample.Bytes(), again)
+}
+
+// A field without a name in its tag would be stored under another name as soon as it is renamed.
+func TestStoredFieldsHaveExplicitNames(t *testing.T) {
+	stored := []reflect.Type{
+		reflect.TypeFor[agent.Entry](), reflect.TypeFor[history.Run](), reflect.TypeFor[protocol.Trial](), reflect.TypeFor[step.Inverse](),
+		reflect.TypeFor[step.Obstacle](), reflect.TypeFor[supervisor.State](), reflect.TypeFor[saved.Plan](), reflect.TypeFor[backup.Entry](),
+		reflect.TypeFor[pools.Record](), reflect.TypeFor[revision.Revision](), reflect.TypeFor[revision.Secrets](),
+	}
+	inverses := step.List{
+		step.File{}, step.Absent{}, step.Link{}, step.Directory{}, step.Sysctl{}, step.Unit{}, step.Together{},
+		step.Object{}, step.NoObject{}, step.Taints{}, step.Firewall{},
+	}
+	for _, s := range inverses {
+		stored = append(stored, reflect.TypeOf(s))
+	}
+	for _, typ := range stored {
+		for _, field := range unnamedFields(typ) {
+			t.Errorf("%s: field %s has no name in its json tag", typ, field)
+		}
+	}
+}
+
+func unnamedFields(typ reflect.Type) []string {
+	switch typ.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		return unnamedFields(typ.Elem())
+	case reflect.Struct:
+	default:
+		return nil
+	}
+	var unnamed []string
+	for f := range typ.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name == "-" || !f.IsExported() {
+			continue
+		}
+		if name == "" && !f.Anonymous {
+			unnamed = append(unnamed, typ.Name()+"."+f.Name)
+		}
+		unnamed = append(unnamed, unnamedFields(f.Type)...)
+	}
+	return unnamed
 }

@@ -14,7 +14,10 @@ import (
 )
 
 // Rules are what a host accepts for itself, and what it forwards.
-type Rules struct{ Input, Forward []Accept }
+type Rules struct {
+	Input   []Accept `json:"Input"`
+	Forward []Accept `json:"Forward"`
+}
 
 // String returns a line for each rule, as nft reads it after the name of a chain.
 func (r Rules) String() string {
@@ -69,13 +72,14 @@ func Merge(addresses []netip.Addr) []netip.Prefix {
 
 // Accept is a rule of a host's own firewall: packets that it has to accept.
 type Accept struct {
-	From           []netip.Prefix // of one family; none is all
-	To             netip.Prefix   // zero is all
-	Network, Ports string         // empty is all
-	For            string
+	From    []netip.Prefix `json:"From"` // of one family; none is all
+	To      netip.Prefix   `json:"To"`   // zero is all
+	Network string         `json:"Network"`
+	Ports   string         `json:"Ports"` // empty is all
+	For     string         `json:"For"`
 	// Translated limits the rule to connections whose destination the host has translated, unless that was in NotVia.
-	Translated bool         `json:",omitempty"`
-	NotVia     netip.Prefix `json:",omitzero"`
+	Translated bool         `json:"Translated,omitempty"`
+	NotVia     netip.Prefix `json:"NotVia,omitzero"`
 }
 
 // family returns the names that nftables and firewalld have for the family of the addresses, or "" if

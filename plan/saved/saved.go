@@ -67,10 +67,10 @@ func New(origin Origin, machines map[string]string, r plan.Report) (Plan, error)
 	}
 	for _, t := range r.Tasks {
 		for _, e := range t.Pending {
-			if e.Index < 0 || e.Index >= len(t.Task.Steps) {
+			s := t.Task.Step(e)
+			if s == nil {
 				return p, fmt.Errorf("%s: the host reports a step that the task does not have", t.Task.ID())
 			}
-			s := t.Task.Steps[e.Index]
 			wanted, err := json.Marshal(step.List{step.Reviewed(s)})
 			if err != nil {
 				return p, err

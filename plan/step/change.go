@@ -33,8 +33,8 @@ const (
 
 // Target is a part of a host, or of the API, that a step changes.
 type Target struct {
-	Kind TargetKind
-	Name string
+	Kind TargetKind `json:"Kind"`
+	Name string     `json:"Name"`
 }
 
 func (t Target) String() string { return string(t.Kind) + " " + t.Name }

@@ -22,6 +22,17 @@ import (
 // maxDifference is the length in bytes at which a difference is cut.
 const maxDifference = 16 << 10
 
+// isOnlyFile reports whether a step is about a single file, whose difference then needs no heading.
+func isOnlyFile(s Step, name string) bool {
+	switch s := s.(type) {
+	case File, Absent, Firewall:
+		return true
+	case Revert:
+		return s.Target.Name == name
+	}
+	return false
+}
+
 // Inspect returns Event.Present and Event.Difference of a step that is not done. It changes nothing. Neither depends
 // on a secret.
 func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference string) {
@@ -45,7 +56,7 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 				fmt.Fprintln(&state, c.Target, masked)
 			}
 			text.WriteString(c.difference())
-		case strings.HasSuffix(s.String(), c.Name):
+		case isOnlyFile(s, c.Name):
 			text.WriteString(c.difference())
 		case c.before+c.after != "": // one of several files
 			fmt.Fprintln(&state, c.Name, pathState(h, c.Name))

@@ -18,19 +18,21 @@ import (
 // File writes a file with the given content, mode and owner. Data is not secret: plans are
 // printed, and contain no secrets. For these see Certificate and SharedKey.
 type File struct {
-	Path  string
-	Mode  fs.FileMode
-	Owner string // user name; its group is the group; empty is root
-	Data  string
+	Path  string      `json:"Path"`
+	Mode  fs.FileMode `json:"Mode"`
+	Owner string      `json:"Owner"` // user name; its group is the group; empty is root
+	Data  string      `json:"Data"`
 	// Keep is set if an existing file is not changed.
-	Keep bool `json:",omitempty"`
+	Keep bool `json:"Keep,omitempty"`
 	// Private is set if Data is from a private source. No plan shows it, or the content that it replaces.
-	Private bool `json:",omitempty"`
+	Private bool `json:"Private,omitempty"`
 	// DefaultMode is set if the inventory gives no mode. Files then leaves a private file on the host private.
-	DefaultMode bool `json:",omitempty"`
+	DefaultMode bool `json:"DefaultMode,omitempty"`
 }
 
 var _ = declare[File]("file", inverted)
+
+func (f File) key() string { return f.Path }
 
 func (f File) reviewed() Step {
 	if f.Private {
@@ -82,12 +84,12 @@ func (f File) Do(_ context.Context, h *host.Host) error {
 // directory, as administrators move data to other disks that way. Whole is set if the
 // content belongs to the cluster, so that a reset deletes it.
 type Directory struct {
-	Path  string
-	Mode  fs.FileMode
-	Owner string
-	Whole bool
+	Path  string      `json:"Path"`
+	Mode  fs.FileMode `json:"Mode"`
+	Owner string      `json:"Owner"`
+	Whole bool        `json:"Whole"`
 	// Keep is set if an existing directory keeps its mode and owner, and a new one the SELinux label of its parent.
-	Keep bool `json:",omitempty"`
+	Keep bool `json:"Keep,omitempty"`
 }
 
 var _ = declare[Directory]("directory", inverted)
@@ -144,7 +146,10 @@ func (d Directory) Do(_ context.Context, h *host.Host) error {
 }
 
 // Link creates a symbolic link.
-type Link struct{ Path, Target string }
+type Link struct {
+	Path   string `json:"Path"`
+	Target string `json:"Target"`
+}
 
 var _ = declare[Link]("link", inverted)
 
@@ -169,9 +174,9 @@ func (l Link) Do(_ context.Context, h *host.Host) error { return h.WriteLink(l.P
 
 // Absent removes a file.
 type Absent struct {
-	Path string
+	Path string `json:"Path"`
 	// Whole is set for a directory that is removed with its content.
-	Whole bool `json:",omitempty"`
+	Whole bool `json:"Whole,omitempty"`
 }
 
 var _ = declare[Absent]("absent", inverted)

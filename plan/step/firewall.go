@@ -67,9 +67,9 @@ func readIfExists(h *host.Host, name string) (string, error) {
 // reboot. A rule of ufw that an administrator has added for the same packets stays as it is.
 type Firewall struct {
 	firewall.Rules
-	Own []netip.Addr // of the host
+	Own []netip.Addr `json:"Own"` // of the host
 	// Keep is set if no rule is deleted: the cluster has hosts that the inventory lacks.
-	Keep bool `json:",omitempty"`
+	Keep bool `json:"Keep,omitempty"`
 }
 
 var _ = declare[Firewall]("firewall", inverted)

@@ -34,18 +34,18 @@ const (
 
 // Obstacle is a step that cannot be undone.
 type Obstacle struct {
-	Reason Reason
-	Step   string
+	Reason Reason `json:"Reason"`
+	Step   string `json:"Step"`
 }
 
 // Inverse restores one target to its state before a run.
 type Inverse struct {
-	Target Target
-	Order  int  // in which the run has changed targets
-	Back   List // one step
+	Target Target `json:"Target"`
+	Order  int    `json:"Order"` // in which the run has changed targets
+	Back   List   `json:"Back"`  // one step
 	// Forth has a step for each state in which the run may have left the target. A File has the checksum of its
 	// content instead of the content. Without steps any state is restored.
-	Forth List `json:",omitempty"`
+	Forth List `json:"Forth,omitempty"`
 }
 
 // Invert returns how to undo a step that is about to be executed, or why that is not possible. It returns neither
@@ -158,7 +158,7 @@ const InverseDir = "/var/lib/muster/undo"
 
 // InversePath returns the file with the Inverse of a target in a run.
 func InversePath(run string, t Target) string {
-	return path.Join(InverseDir, run, checksum("%s", t)[:32]+".json")
+	return path.Join(InverseDir, run, checksum("%s %s", string(t.Kind), t.Name)[:32]+".json")
 }
 
 // ReadInverse returns how to restore a target to its state before the first of some runs that has changed it. found

@@ -28,20 +28,20 @@ const FieldManager = "muster"
 // Object applies an API object with server-side apply. Path is that of its collection,
 // such as /api/v1/namespaces/kube-system/services.
 type Object struct {
-	As   host.Credentials
-	Path string
-	Name string
+	As   host.Credentials `json:"As"`
+	Path string           `json:"Path"`
+	Name string           `json:"Name"`
 	// YAML is one document. It may refer to CAs whose certificates this host has; see
 	// pki.CA.Reference.
-	YAML string
+	YAML string `json:"YAML"`
 	// File is the path of a file on the host with the document, instead of YAML: for one that is
 	// in the bundle, which an earlier step installs.
-	File string `json:",omitempty"`
+	File string `json:"File,omitempty"`
 	// Manager is the field manager; empty means FieldManager. If several steps apply parts
 	// of the same object, each needs a different one.
-	Manager string
+	Manager string `json:"Manager"`
 	// Private is set if YAML is from a private source. No plan shows it, or the values that it replaces.
-	Private bool `json:",omitempty"`
+	Private bool `json:"Private,omitempty"`
 }
 
 var _ = declare[Object]("object", inverted)
@@ -181,11 +181,12 @@ func (o Object) patch(ctx context.Context, h *host.Host, query string) ([]byte, 
 // NoObject deletes an API object, such as one that an earlier version of muster has
 // created.
 type NoObject struct {
-	As         host.Credentials
-	Path, Name string // as of Object
+	As   host.Credentials `json:"As"`
+	Path string           `json:"Path"`
+	Name string           `json:"Name"` // as of Object
 	// Reason is set if an administrator must delete the object: Do then returns it as an
 	// error.
-	Reason string `json:",omitempty"`
+	Reason string `json:"Reason,omitempty"`
 }
 
 var _ = declare[NoObject]("no-object", ReasonOther)

@@ -151,17 +151,17 @@ const (
 
 // Touch is a file, setting, unit or user that a step may overwrite.
 type Touch struct {
-	Kind TouchKind
-	Name string
+	Kind TouchKind `json:"Kind"`
+	Name string    `json:"Name"`
 	// Whole is set for a directory that the cluster owns entirely: a reset deletes it with
 	// its content or, if it existed before, everything that was added to it.
-	Whole bool `json:",omitempty"`
+	Whole bool `json:"Whole,omitempty"`
 	// Follow is set if Name may be a link, and the Touch is about its target. Whole implies
 	// it.
-	Follow bool `json:",omitempty"`
+	Follow bool `json:"Follow,omitempty"`
 	// Inherited is set if the former state belongs to the cluster too, which another installer has
 	// created: a reset empties the directory, removes the file, or leaves the unit stopped.
-	Inherited bool `json:",omitempty"`
+	Inherited bool `json:"Inherited,omitempty"`
 }
 
 func paths(names ...string) []Touch {

@@ -19,8 +19,9 @@ import (
 // Sysctl changes a kernel parameter until the next reboot. A separate File step writes
 // the file that sets it at boot.
 type Sysctl struct {
-	Key, Value string
-	Optional   bool // the kernel may lack the key
+	Key      string `json:"Key"`
+	Value    string `json:"Value"`
+	Optional bool   `json:"Optional"` // the kernel may lack the key
 }
 
 var _ = declare[Sysctl]("sysctl", inverted)
@@ -81,6 +82,8 @@ func (s Sysctl) Do(_ context.Context, h *host.Host) error {
 type Module struct{ Name, Probe string }
 
 var _ = declare[Module]("module", stays)
+
+func (m Module) key() string { return m.Name }
 
 func (m Module) String() string { return "kernel module " + m.Name }
 

@@ -16,9 +16,9 @@ import (
 // the same list, so muster records its own in an annotation, and does not change the
 // others.
 type Taints struct {
-	As     host.Credentials
-	Node   string
-	Taints []Taint
+	As     host.Credentials `json:"As"`
+	Node   string           `json:"Node"`
+	Taints []Taint          `json:"Taints"`
 }
 
 var _ = declare[Taints]("taints", inverted)

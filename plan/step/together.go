@@ -18,7 +18,7 @@ import (
 // Only the first unit decides. The others need a Unit of their own, after the steps that write their files: until
 // then these may be edited by hand.
 type Together struct {
-	Units []Unit // at least one
+	Units []Unit `json:"Units"` // at least one
 }
 
 var _ = declare[Together]("together", inverted)

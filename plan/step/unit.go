@@ -24,11 +24,11 @@ import (
 // replaced, and no service has to read them: certificates of the new CA come with one that the
 // former CA has signed (pki.CA.Bridge).
 type Unit struct {
-	Name   string
-	Inputs []string // paths
+	Name   string   `json:"Name"`
+	Inputs []string `json:"Inputs"` // paths
 	// Leaves are the files and directories that the service creates. A reset deletes those
 	// that did not exist before the install.
-	Leaves []string `json:",omitempty"`
+	Leaves []string `json:"Leaves,omitempty"`
 }
 
 var _ = declare[Unit]("unit", inverted)

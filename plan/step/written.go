@@ -125,17 +125,18 @@ func isEdited(h *host.Host, name string) bool {
 // lastExecuted returns when the journal has last recorded the end of a step; zero if it has not.
 func lastExecuted(h *host.Host, s Step) (last time.Time) {
 	journal, _ := readIfExists(h, JournalPath) // the agent has read it before any step
-	quoted, _ := json.Marshal(s.String())      // which cannot fail
+	id := IDOf(s)
+	quoted, _ := json.Marshal(id.Key) // which cannot fail
 	for line := range strings.Lines(journal) {
-		if !strings.Contains(line, string(quoted)) {
+		if !strings.Contains(line, string(quoted[1:])) { // in earlier releases the key is the end of a description
 			continue
 		}
 		var entry struct { // of agent.Entry
-			Time   time.Time
-			Step   string
-			Before *Touch
+			Time time.Time `json:"Time"`
+			Ref
+			Before *Touch `json:"Before"`
 		}
-		if json.Unmarshal([]byte(line), &entry) == nil && entry.Step == s.String() && entry.Before == nil {
+		if json.Unmarshal([]byte(line), &entry) == nil && entry.Identify() == id && entry.Before == nil {
 			last = entry.Time
 		}
 	}

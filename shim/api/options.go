@@ -14,16 +14,16 @@ const (
 // RuncOptions is containerd.runc.v1.Options. The field names are the keys of the
 // options table in containerd's configuration.
 type RuncOptions struct {
-	NoPivotRoot   bool
-	NoNewKeyring  bool
-	ShimCgroup    string // cgroup for the process of a pod's shim
-	IoUid         uint32 //nolint:revive // the key in the configuration //nolint:revive
-	IoGid         uint32 //nolint:revive // the key in the configuration //nolint:revive
-	BinaryName    string // the OCI runtime: a path, or a name in PATH
-	Root          string // directory of the OCI runtime's state
-	SystemdCgroup bool
-	CriuImagePath string
-	CriuWorkPath  string
+	NoPivotRoot   bool   `json:"NoPivotRoot"`
+	NoNewKeyring  bool   `json:"NoNewKeyring"`
+	ShimCgroup    string `json:"ShimCgroup"` // cgroup for the process of a pod's shim
+	IoUid         uint32 `json:"IoUid"`      //nolint:revive // the key in the configuration //nolint:revive
+	IoGid         uint32 `json:"IoGid"`      //nolint:revive // the key in the configuration //nolint:revive
+	BinaryName    string `json:"BinaryName"` // the OCI runtime: a path, or a name in PATH
+	Root          string `json:"Root"`       // directory of the OCI runtime's state
+	SystemdCgroup bool   `json:"SystemdCgroup"`
+	CriuImagePath string `json:"CriuImagePath"`
+	CriuWorkPath  string `json:"CriuWorkPath"`
 }
 
 // Fields is the message's table.

@@ -30,10 +30,10 @@ func (m *Hangup) Fields() []any { return []any{&m.Calls} }
 type Exit struct {
 	// Number increases with each process that ends. It distinguishes processes
 	// that had the same ID.
-	Number uint64
-	PID    uint32
-	Status uint32 // exit code, or 128 + signal
-	At     time.Time
+	Number uint64    `json:"Number"`
+	PID    uint32    `json:"PID"`
+	Status uint32    `json:"Status"` // exit code, or 128 + signal
+	At     time.Time `json:"At"`
 }
 
 // Fields is the message's table.
@@ -94,23 +94,23 @@ func (m *Opening) Fields() []any { return []any{&m.Name, &m.Path, &m.Flags} }
 
 // Result is the result of a program.
 type Result struct {
-	Call  uint64
-	Step  string
-	Error string // why it could not be started
-	PID   uint32
+	Call  uint64 `json:"Call"`
+	Step  string `json:"Step"`
+	Error string `json:"Error"` // why it could not be started
+	PID   uint32 `json:"PID"`
 	// Status is the exit code, or 128 + signal. With Command.Ready it is the
 	// number of bytes read from the pipe.
-	Status uint32
+	Status uint32 `json:"Status"`
 	// After is the number of the last Exit before the program started: the
 	// processes that it started have higher numbers.
-	After uint64
+	After uint64 `json:"After"`
 	// Again reports whether an earlier run is returned. The files of this command
 	// are not used.
-	Again bool
+	Again bool `json:"Again"`
 	// Held names Files: those of Command.Open, the terminal received on the
 	// console socket and, if Again is set, those of Command.Hold.
-	Held  []string
-	Files []*os.File
+	Held  []string   `json:"Held"`
+	Files []*os.File `json:"Files"`
 }
 
 // Fields is the message's table.

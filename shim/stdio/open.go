@@ -17,8 +17,10 @@ import (
 // containerd passes them: the path of a fifo or another file, a URI (fifo, file,
 // binary, binary-v2), or nothing for /dev/null.
 type Spec struct {
-	Terminal              bool
-	Stdin, Stdout, Stderr string
+	Terminal bool   `json:"Terminal"`
+	Stdin    string `json:"Stdin"`
+	Stdout   string `json:"Stdout"`
+	Stderr   string `json:"Stderr"`
 }
 
 // Names of the files that are held for a process.

@@ -24,33 +24,34 @@ import (
 
 // State is the whole state of a supervisor.
 type State struct {
-	Listeners []int // descriptors, in the order given to Suspend
-	LastCall  uint64
-	LastExit  uint64
-	Clients   []ClientState
-	Calls     map[uint64]CallState
-	Exits     []protocol.Exit
-	Records   map[string][]byte
-	Held      map[string]int
-	Events    [][]byte
-	Workers   int64 // number of workers started
-	Dynmods   bool  // the service has set the mount option favordynmods
+	Listeners []int                `json:"Listeners"` // descriptors, in the order given to Suspend
+	LastCall  uint64               `json:"LastCall"`
+	LastExit  uint64               `json:"LastExit"`
+	Clients   []ClientState        `json:"Clients"`
+	Calls     map[uint64]CallState `json:"Calls"`
+	Exits     []protocol.Exit      `json:"Exits"`
+	Records   map[string][]byte    `json:"Records"`
+	Held      map[string]int       `json:"Held"`
+	Events    [][]byte             `json:"Events"`
+	Workers   int64                `json:"Workers"` // number of workers started
+	Dynmods   bool                 `json:"Dynmods"` // the service has set the mount option favordynmods
 }
 
 // ClientState is the state of a connection.
 type ClientState struct {
-	Conn    int
-	In, Out []byte // incomplete frames
+	Conn int    `json:"Conn"`
+	In   []byte `json:"In"`
+	Out  []byte `json:"Out"` // incomplete frames
 }
 
 // CallState is a call without a response.
 type CallState struct {
-	Client    int // index, or -1 if it has disconnected
-	Stream    uint32
-	Request   []byte
-	Delivered bool
-	Runs      map[string]protocol.Result
-	Acts      map[uint32]uint32 // error numbers
+	Client    int                        `json:"Client"` // index, or -1 if it has disconnected
+	Stream    uint32                     `json:"Stream"`
+	Request   []byte                     `json:"Request"`
+	Delivered bool                       `json:"Delivered"`
+	Runs      map[string]protocol.Result `json:"Runs"`
+	Acts      map[uint32]uint32          `json:"Acts"` // error numbers
 }
 
 // settleTimeout is how long an upgrade waits for running programs.

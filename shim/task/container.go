@@ -21,21 +21,21 @@ import (
 // container is one container. The exported fields are its record, for the next
 // service.
 type container struct {
-	Namespace string
-	ID        string
-	Bundle    string
-	Options   api.RuncOptions
-	Cgroup    string
+	Namespace string          `json:"Namespace"`
+	ID        string          `json:"ID"`
+	Bundle    string          `json:"Bundle"`
+	Options   api.RuncOptions `json:"Options"`
+	Cgroup    string          `json:"Cgroup"`
 	// SharedPIDs reports whether the container has no PID namespace of its own,
 	// so that its other processes do not end with the first.
-	SharedPIDs bool
+	SharedPIDs bool `json:"SharedPIDs"`
 	// ExecFifo reports whether the first process waits at runc's exec.fifo.
-	ExecFifo   bool   `json:"Gate"` // the key of records that running services have
-	OOMKills   uint64 // reported to containerd
-	Restore    string // directory of the checkpoint with which Start begins
-	ParentPath string
-	Init       *process
-	Execs      map[string]*process
+	ExecFifo   bool                `json:"Gate"`     // the key of records that running services have
+	OOMKills   uint64              `json:"OOMKills"` // reported to containerd
+	Restore    string              `json:"Restore"`  // directory of the checkpoint with which Start begins
+	ParentPath string              `json:"ParentPath"`
+	Init       *process            `json:"Init"`
+	Execs      map[string]*process `json:"Execs"`
 
 	unfinished bool           // being created; guarded by Service.mu
 	starts     sync.WaitGroup // calls of Start that an earlier service may have begun
@@ -48,17 +48,17 @@ type container struct {
 
 // process is a container's first process, or one that Exec added.
 type process struct {
-	ExecID   string
-	PID      uint32
-	After    uint64 // number of the last exit before it started
-	Status   api.TaskStatus
-	Exit     uint32
-	ExitedAt time.Time
-	IO       stdio.Spec
+	ExecID   string         `json:"ExecID"`
+	PID      uint32         `json:"PID"`
+	After    uint64         `json:"After"` // number of the last exit before it started
+	Status   api.TaskStatus `json:"Status"`
+	Exit     uint32         `json:"Exit"`
+	ExitedAt time.Time      `json:"ExitedAt"`
+	IO       stdio.Spec     `json:"IO"`
 	// Logger is the program that receives its output, and LoggerAfter corresponds
 	// to After.
-	Logger      uint32
-	LoggerAfter uint64
+	Logger      uint32 `json:"Logger"`
+	LoggerAfter uint64 `json:"LoggerAfter"`
 
 	op       sync.Mutex // held by start, pause, ..., delete and the handling of exits
 	starting bool       // it may start at any moment

@@ -115,9 +115,9 @@ const exitFile = "exit.json"
 
 // exitRecord is in the format of containerd's own shim.
 type exitRecord struct {
-	Timestamp time.Time
-	Pid       int //nolint:revive // the key in the file //nolint:revive
-	Status    int
+	Timestamp time.Time `json:"Timestamp"`
+	Pid       int       `json:"Pid"` //nolint:revive // the key in the file //nolint:revive
+	Status    int       `json:"Status"`
 }
 
 func writeExit(bundle string, x protocol.Exit) error {

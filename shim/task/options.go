@@ -23,9 +23,9 @@ type Options struct {
 	api.RuncOptions
 	// Mode is "node" for the node's service or "pod" for a process of its own. If
 	// empty, the service is used if there is one.
-	Mode string
+	Mode string `json:"Mode"`
 	// Service is the socket of the node's service, if not the default.
-	Service string
+	Service string `json:"Service"`
 }
 
 // ReadOptions decodes the options of a runtime in both forms: containerd sends

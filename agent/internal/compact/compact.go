@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/plan/step"
 )
 
 const (
@@ -21,13 +22,13 @@ const (
 
 // entry has the fields of agent.Entry that decide whether a line stays.
 type entry struct {
-	Step   string
-	Before *struct{}
+	step.Ref
+	Before *struct{} `json:"Before"`
 }
 
 // Journal deletes the old lines of a journal that only record the end of a step. The last such line of a step stays
-// if needed reports true for the step's text. The file is replaced atomically, so no process may have it open for writing.
-func Journal(path string, needed func(step string) bool) error {
+// if needed reports true for the step's ID. The file is replaced atomically, so no process may have it open for writing.
+func Journal(path string, needed func(step.ID) bool) error {
 	info, err := os.Stat(path)
 	if err != nil || info.Size() < minSaving {
 		return err
@@ -37,16 +38,17 @@ func Journal(path string, needed func(step string) bool) error {
 		return err
 	}
 	lines := slices.Collect(bytes.Lines(text))
-	seen := make(map[string]bool)
+	seen := make(map[step.ID]bool)
 	for i, line := range slices.Backward(lines) {
 		var e entry
 		if !bytes.HasSuffix(line, []byte("\n")) || json.Unmarshal(line, &e) != nil || e.Before != nil {
 			continue
 		}
-		if i < len(lines)-recentLines && (seen[e.Step] || !needed(e.Step)) {
+		id := e.Identify()
+		if i < len(lines)-recentLines && (seen[id] || !needed(id)) {
 			lines[i] = nil
 		}
-		seen[e.Step] = true
+		seen[id] = true
 	}
 	short := bytes.Join(lines, nil)
 	if len(text)-len(short) < minSaving {

@@ -17,23 +17,23 @@ import (
 // Revision is the content of pools.RevisionPath. It does not depend on the operator's computer.
 type Revision struct {
 	// Source is the inventory file. After a rollback, its version of Kubernetes is not the cluster's.
-	Source     string
-	Kubernetes string
+	Source     string `json:"Source"`
+	Kubernetes string `json:"Kubernetes"`
 	// Texts are the contents of the files that the inventory refers to; see texts.
-	Texts []string
+	Texts []string `json:"Texts"`
 	// Private has the sources of `files` that are private, as indexes in the inventory's Attachments.
-	Private []int `json:",omitempty"`
+	Private []int `json:"Private,omitempty"`
 	// Images are the paths of the archives on the control plane.
-	Images []string
+	Images []string `json:"Images"`
 	// Artifacts are all that a plan looks up. Blobs are those that members need, which the control plane has in step.StagedDir.
-	Artifacts []bundle.Artifact
-	Blobs     []string
+	Artifacts []bundle.Artifact `json:"Artifacts"`
+	Blobs     []string          `json:"Blobs"`
 }
 
 // Secrets is the content of pools.SecretsPath.
 type Secrets struct {
-	Keys      map[string]secret.Text // private keys of SSH, by pool
-	Passwords map[string]secret.Text // by registry
+	Keys      map[string]secret.Text `json:"Keys"`      // private keys of SSH, by pool
+	Passwords map[string]secret.Text `json:"Passwords"` // by registry
 }
 
 // New returns the revision of an inventory, without images and artifacts.
