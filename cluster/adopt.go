@@ -134,6 +134,13 @@ func (g Adopt) Findings(c *Cluster, s State) ([]preflight.Finding, error) {
 	return slices.Concat(findings, c.Findings(hosts, c.Names(), g.Ignore), upgrade.Accept(s.interrupted(g.drained(c, s), g.Drain), g.Ignore...)), err
 }
 
+var kindAdopt = declareGoal("Adopt", ungated,
+	"it has taken the cluster over from kubeadm: `muster help adopt-guide` has the way back")
+
+func (Adopt) kind() goalKind { return kindAdopt }
+
+func (Adopt) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	if s.Adopted() {
 		return plan.Plan{Cluster: c.Inventory.Cluster}, nil

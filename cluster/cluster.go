@@ -70,7 +70,7 @@ func names(hosts []inventory.Host) []string {
 // and waits for no condition.
 func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error) {
 	runner := plan.Runner{Agent: c.Pool.Inspecting, Check: true}
-	if p.Goal == goalApply {
+	if p.Goal == kindApply.name {
 		runner.Done = c.Pool.Done(ctx, p)
 	}
 	return runner.Run(ctx, p)
@@ -84,7 +84,7 @@ func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event))
 	if err := c.Pool.Connect(ctx, p.Hosts()); err != nil {
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
 	}
-	if p.Goal == nameOf[Reset]() && !c.ManualBackups {
+	if p.Goal == kindReset.name && !c.ManualBackups {
 		if err := c.saveBeforeReset(ctx); err != nil {
 			return plan.Report{}, err
 		}
@@ -111,7 +111,7 @@ func (c *Cluster) run(ctx context.Context, p plan.Plan, events func(plan.Event))
 // nothingToDo returns all tasks of an apply that would neither change nor wait for anything, or nil. The hosts answer
 // that in one round trip, where the run takes one for each task that needs another.
 func (c *Cluster) nothingToDo(ctx context.Context, p plan.Plan) map[plan.ID]bool {
-	if p.Goal != goalApply || len(p.Hosts()) < len(c.Inventory.Hosts) {
+	if p.Goal != kindApply.name || len(p.Hosts()) < len(c.Inventory.Hosts) {
 		return nil
 	}
 	for _, slots := range p.Slots {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-project/muster/cluster/internal/query"
@@ -35,6 +34,9 @@ type Drift struct {
 	Issues []Issue `json:"issues,omitempty"`
 	// Report has the differences of the steps.
 	Report plan.Report `json:"-"`
+
+	// steps has the step for each text in Drifted that describes one.
+	steps map[string]step.Step
 }
 
 // Drift compares the cluster with the inventory. It takes no lock and changes no host: it does not even upload muster-node.
@@ -53,7 +55,7 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 }
 
 func (c *Cluster) newDrift() Drift {
-	return Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}}
+	return Drift{Cluster: c.Inventory.Cluster, Time: time.Now(), Hosts: len(c.Inventory.Hosts), Drifted: map[string][]string{}, Unknown: map[string]string{}, steps: map[string]step.Step{}}
 }
 
 // compare is Drift for the results of observe.
@@ -148,16 +150,24 @@ func (d *Drift) addReport(r plan.Report) {
 			d.Unknown[host] = cmp.Or(d.Unknown[host], t.Err.Error())
 		}
 		for _, e := range t.Pending {
-			switch {
-			case e.State == step.Unknown:
+			if e.State == step.Unknown {
 				d.Unknown[host] = cmp.Or(d.Unknown[host], fmt.Sprintf("%s: %s", e.Text, e.Cause))
-			case strings.HasPrefix(e.Text, "file "): // a control plane has files about other hosts
-				d.Drifted[t.Task.Host] = append(d.Drifted[t.Task.Host], e.Text)
-			default:
-				d.Drifted[host] = append(d.Drifted[host], e.Text)
+				continue
 			}
+			d.steps[e.Text] = t.Task.Step(e)
+			on := host
+			if isA[step.File](d.steps[e.Text]) { // a control plane has files about other hosts
+				on = t.Task.Host
+			}
+			d.Drifted[on] = append(d.Drifted[on], e.Text)
 		}
 	}
+}
+
+// isA reports whether a step is of a kind.
+func isA[S step.Step](s step.Step) bool {
+	_, is := s.(S)
+	return is
 }
 
 // withoutRenewals counts certificates that are merely due as unchanged. Hosts renew them by themselves.

@@ -92,6 +92,13 @@ type UpgradeEtcd struct{}
 
 func (UpgradeEtcd) validate(inventory.Inventory) error { return nil }
 
+var kindUpgradeEtcd = declareGoal("UpgradeEtcd", gatedAndKept,
+	"it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the previous version")
+
+func (UpgradeEtcd) kind() goalKind { return kindUpgradeEtcd }
+
+func (UpgradeEtcd) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (UpgradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := s.etcdFits(); err != nil {
 		return plan.Plan{}, err
@@ -240,6 +247,13 @@ func (g Converge) withEtcd(c *Cluster, s State, p plan.Plan) (plan.Plan, error) 
 type DowngradeEtcd struct{}
 
 func (DowngradeEtcd) validate(inventory.Inventory) error { return nil }
+
+var kindDowngradeEtcd = declareGoal("DowngradeEtcd", ungated,
+	"it has downgraded etcd and its data: `muster apply` upgrades it again")
+
+func (DowngradeEtcd) kind() goalKind { return kindDowngradeEtcd }
+
+func (DowngradeEtcd) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := errors.Join(s.requireRunning(c.Inventory), s.refuseDuringRestore(), s.Etcd.NoBundle); err != nil {

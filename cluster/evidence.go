@@ -55,7 +55,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	s, err := quiet.observe(ctx)
 	d, err := quiet.compare(ctx, s, err, Converge{})
 	for host, steps := range d.Drifted {
-		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return text == step.ManifestsAccepted{}.String() })
+		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return isA[step.ManifestsAccepted](d.steps[text]) })
 	}
 	return c.explain(ctx, hosts, comparison{s, d, err})
 }
@@ -78,13 +78,14 @@ func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparis
 	for host, steps := range d.Drifted {
 		// Only backups read the copy of the inventory.
 		steps = slices.DeleteFunc(slices.Clone(steps), func(text string) bool {
-			return strings.HasSuffix(text, templates.InventoryPath) || strings.HasSuffix(text, templates.InventoryFilesPath)
+			file, _ := d.steps[text].(step.File)
+			return file.Path == templates.InventoryPath || file.Path == templates.InventoryFilesPath
 		})
 		if len(steps) == 0 {
 			continue
 		}
 		f := diagnose.About("", "drift", "it differs from the inventory", prose.FirstLines(steps, 5)...)
-		if slices.ContainsFunc(steps, func(text string) bool { return strings.HasPrefix(text, "object ") }) {
+		if slices.ContainsFunc(steps, func(text string) bool { return isA[step.Object](d.steps[text]) }) {
 			f.Subject = health.Objects
 		}
 		if s.Applied != nil {
@@ -147,7 +148,7 @@ func (c *Cluster) failedRuns(ctx context.Context, hosts []string) map[string][]*
 			continue
 		}
 		last := runs[0]
-		if last.Outcome != history.Failed || last.Goal != goalApply || last.Inventory == runs[good].Inventory {
+		if last.Outcome != history.Failed || last.Goal != kindApply.name || last.Inventory == runs[good].Inventory {
 			continue
 		}
 		undoable, _ := c.Pool.Undoable(ctx, []string{host}, []string{last.ID})

@@ -23,35 +23,17 @@ import (
 	"github.com/muster-project/muster/plan/history"
 )
 
-const (
-	keptUpgrade = "a new version is not taken back automatically: repair the host and run the same command again, or return with `muster rollback`"
-	keptOther   = "this kind of run is not taken back automatically: repair what `muster status` reports, and run the same command again"
-)
-
-// gatedGoals has the goals that change working hosts, with gate.Config.Keep.
-var gatedGoals = map[string]string{
-	goalApply:             "",
-	goalJoin:              "",
-	goalUpgrade:           keptUpgrade,
-	goalAccept:            keptOther,
-	goalRoles:             keptOther,
-	nameOf[UpgradeEtcd](): keptOther,
-	nameOf[RotateCA]():    keptOther,
-	nameOf[RotateKeys]():  keptOther,
-	nameOf[Rolling]():     "muster cannot undo a command or a reboot: `muster status` shows what to repair on that host",
-}
-
 // runGated runs a plan and records its end. If its goal has a gate, the hosts have to pass that.
 func (c *Cluster) runGated(ctx context.Context, p plan.Plan, r *record) (plan.Report, error) {
 	runner := plan.Runner{Agent: c.Pool.Recording(r.run), Events: r.event}
-	if _, gated := gatedGoals[p.Goal]; !gated {
+	if !goalKinds[p.Goal].gate.enabled {
 		report, err := runner.Run(ctx, p)
 		c.endRecord(ctx, r, p, err)
 		return report, err
 	}
 	done := func(part plan.Plan) map[plan.ID]bool { return c.Pool.Done(ctx, part) }
 	pods := false
-	if p.Goal == nameOf[Rolling]() {
+	if p.Goal == kindRolling.name {
 		p = gate.WidenRolling(p)
 	} else {
 		hosts := phases.Cluster{Inventory: c.Inventory.Indexed(), Facts: c.Pool.LastFacts()}
@@ -83,7 +65,7 @@ func (c *Cluster) runGated(ctx context.Context, p plan.Plan, r *record) (plan.Re
 
 func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 	config := gate.Config{
-		Inventory: c.Inventory, Facts: c.Pool.LastFacts(), Plan: p, Run: run, Hosts: c.Pool, Keep: gatedGoals[p.Goal], Timeout: c.healthTimeout(),
+		Inventory: c.Inventory, Facts: c.Pool.LastFacts(), Plan: p, Run: run, Hosts: c.Pool, Keep: goalKinds[p.Goal].gate.keep, Timeout: c.healthTimeout(),
 		Probe: func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error) {
 			return health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts, peer)
 		},
@@ -139,7 +121,7 @@ func (c *Cluster) endTrials(ctx context.Context, all map[string]facts.Facts) (ke
 		return kept, false, nil
 	}
 	c.warn("muster has taken back the change of an interrupted run on " + prose.ShortList(slices.Sorted(maps.Keys(recovering))) + ", because it had not passed the health probes")
-	failing, err := gate.Recover(ctx, c.gateConfig(plan.Plan{Goal: goalApply}, history.Run{}), recovering)
+	failing, err := gate.Recover(ctx, c.gateConfig(plan.Plan{Goal: kindApply.name}, history.Run{}), recovering)
 	for _, name := range slices.Sorted(maps.Keys(failing)) {
 		c.warn(fmt.Sprintf("%s still fails without that change: %s", name, failing[name].Says))
 	}

@@ -33,6 +33,11 @@ type Goal interface {
 	validate(inv inventory.Inventory) error
 	// plan is pure.
 	plan(c *Cluster, s State) (plan.Plan, error)
+	// kind has how a run is gated and undone.
+	kind() goalKind
+	// losses returns what a plan destroys that cannot be created again. The goal and its fields are the caller's
+	// consent: the plan refuses any other loss, or has a step that does before it changes a host.
+	losses(s State, p plan.Plan) []plan.Loss
 }
 
 // assessor is a goal whose plan needs more than the survey of the hosts.
@@ -50,7 +55,7 @@ type selfGuarded interface {
 
 // varying is a goal whose meaning depends on the state: it may install, join, upgrade or repair.
 type varying interface {
-	name(inv inventory.Inventory, s State, p plan.Plan) string // for plan.Plan.Goal
+	kindIn(inv inventory.Inventory, s State, p plan.Plan) goalKind
 	announce(c *Cluster, s State) (string, []preflight.Finding)
 	announceSize(c *Cluster, s State) string
 	unfinished(c *Cluster, s State) error
@@ -81,10 +86,9 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	indexed.Inventory = inv.Indexed()
 	p, err := g.plan(&indexed, s)
 	if len(p.Tasks) > 0 {
-		p.Goal = goalName(c.Inventory, s, g, p)
-		if d, destroys := g.(destructive); destroys {
-			p.Losses, err = d.losses(s, p), cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)), s.keepsVolumes(p))
-		}
+		p.Goal = kindOf(c.Inventory, s, g, p).name
+		p.Losses = g.losses(s, p)
+		err = cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)), s.keepsVolumes(p))
 	}
 	return p, err
 }
@@ -257,6 +261,13 @@ func (Sample) validate(inv inventory.Inventory) error {
 	return nil
 }
 
+var kindSample = declareLoneGoal("Sample", ungated,
+	"it has started a Deployment: delete it with kubectl")
+
+func (Sample) kind() goalKind { return kindSample }
+
+func (Sample) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (Sample) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := s.requireRunning(c.Inventory); err != nil {
 		return plan.Plan{}, err
@@ -278,6 +289,13 @@ func (PutAside) guard(inv inventory.Inventory, s State) error {
 func (g PutAside) validate(inv inventory.Inventory) error {
 	return errors.Join(listed(inv, g.Hosts)...)
 }
+
+var kindPutAside = declareLoneGoal("PutAside", ungated,
+	"it has moved another cluster's data aside: `muster reset` moves it back")
+
+func (PutAside) kind() goalKind { return kindPutAside }
+
+func (PutAside) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g PutAside) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
@@ -304,6 +322,11 @@ func (Reset) guard(inv inventory.Inventory, s State) error {
 }
 
 func (Reset) validate(inventory.Inventory) error { return nil }
+
+var kindReset = declareGoal("Reset", ungated,
+	"it has deleted data of the cluster: `muster reset` completes it, and `muster restore BACKUP` creates the cluster again")
+
+func (Reset) kind() goalKind { return kindReset }
 
 func (Reset) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}

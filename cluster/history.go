@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"reflect"
 	"slices"
 	"time"
 
@@ -76,49 +75,4 @@ func (c *Cluster) endRecord(ctx context.Context, r *record, p plan.Plan, failure
 	if logf := c.Pool.SSH.Logf; err != nil && logf != nil {
 		logf("warning: the outcome of run %s was not recorded: %v", r.run.ID, err)
 	}
-}
-
-// Names of goals for Converge. Those of the others are the names of their types.
-const (
-	goalApply   = "Apply"
-	goalInstall = "Install"
-	goalJoin    = "Join"
-	goalUpgrade = "Upgrade"
-	goalRoles   = "Roles"
-	goalAccept  = "AcceptUpgrade"
-)
-
-func nameOf[G Goal]() string { return reflect.TypeFor[G]().Name() }
-
-// goalName returns plan.Plan.Goal.
-func goalName(inv inventory.Inventory, s State, g Goal, p plan.Plan) string {
-	if g, is := g.(varying); is {
-		return g.name(inv, s, p)
-	}
-	return reflect.TypeOf(g).Name()
-}
-
-func (g Converge) name(inv inventory.Inventory, s State, p plan.Plan) string {
-	switch {
-	case g.Restored:
-		return nameOf[Restore]()
-	case g.Adopted:
-		return nameOf[Adopt]()
-	case g.StartStopped:
-		return nameOf[EndStandby]()
-	case g.accepts(s):
-		return goalAccept
-	case s.Upgrades(inv):
-		return goalUpgrade
-	case Reinstalls(p) != "":
-		return goalRoles
-	case !s.New(p.Hosts()):
-		return goalApply
-	}
-	for _, f := range s.Facts {
-		if f.Served {
-			return goalJoin
-		}
-	}
-	return goalInstall
 }

@@ -65,6 +65,11 @@ func indispensable(inv inventory.Inventory, gone []string, next string) error {
 	return nil
 }
 
+var kindRemove = declareGoal("Remove", ungated,
+	"hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again")
+
+func (Remove) kind() goalKind { return kindRemove }
+
 func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := cmp.Or(s.requireRunning(c.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
@@ -165,6 +170,11 @@ func (g Replace) validate(inv inventory.Inventory) error {
 // initFirst is what comes before the only host with a role can be replaced.
 const initFirst = "the new machine has nothing to join: `muster restore BACKUP` recreates the cluster from a backup"
 
+var kindReplace = declareGoal("Replace", ungated,
+	"the former machine's certificates are revoked for good: `muster remove HOST` takes the new one out")
+
+func (Replace) kind() goalKind { return kindReplace }
+
 func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := []string{g.Host}
 	joined := c.without(s.outside(c.Inventory))
@@ -209,6 +219,13 @@ func (g Maintain) validate(inv inventory.Inventory) error {
 	}
 	return errors.Join(listed(inv, []string{g.Host})...)
 }
+
+var kindMaintain = declareLoneGoal("Maintain", ungated,
+	"it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods")
+
+func (Maintain) kind() goalKind { return kindMaintain }
+
+func (Maintain) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	h, _ := c.Inventory.Host(g.Host)

@@ -14,12 +14,6 @@ import (
 	"github.com/muster-project/muster/plan/step"
 )
 
-// destructive is a goal that may destroy what cannot be created again. The goal and its fields are the caller's
-// consent: the plan refuses any other loss, or has a step that does before it changes a host.
-type destructive interface {
-	losses(s State, p plan.Plan) []plan.Loss
-}
-
 func loss(kind plan.LossKind, what string, hosts ...string) []plan.Loss {
 	return []plan.Loss{{Kind: kind, What: what, Hosts: hosts}}
 }

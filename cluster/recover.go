@@ -29,6 +29,11 @@ func (g Recover) validate(inv inventory.Inventory) error {
 	return nil
 }
 
+var kindRecover = declareGoal("Recover", ungated,
+	"it has removed members from etcd: `muster replace HOST` restores each of them")
+
+func (Recover) kind() goalKind { return kindRecover }
+
 func (g Recover) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
 	if err := s.Unreachable(g.Host); err != nil {

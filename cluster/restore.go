@@ -131,6 +131,11 @@ func (g Restore) Hosts(c *Cluster, s State) (server, member inventory.Host, err 
 	return server, member, err
 }
 
+var kindRestore = declareGoal("Restore", ungated,
+	"it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup")
+
+func (Restore) kind() goalKind { return kindRestore }
+
 func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	server, member, err := g.Hosts(c, s)
 	if err != nil {

@@ -50,6 +50,13 @@ func (g Revoke) revocations(now time.Time) []pki.Revocation {
 	return all
 }
 
+var kindRevoke = declareLoneGoal("Revoke", ungated,
+	"certificates are revoked for good: `muster kubeconfig` issues new ones")
+
+func (Revoke) kind() goalKind { return kindRevoke }
+
+func (Revoke) losses(State, plan.Plan) []plan.Loss { return nil }
+
 // plan writes the cluster's list first, from which each later run renders the same authorization.
 func (g Revoke) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := cmp.Or(s.requireRunning(c.Inventory), s.revocable()); err != nil {

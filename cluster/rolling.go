@@ -71,6 +71,14 @@ func (c *Cluster) AssessDrains(ctx context.Context, s State) (State, error) {
 	return s, err
 }
 
+var kindRolling = declareLoneGoal("Rolling",
+	gatedAndKeptFor("muster cannot undo a command or a reboot: `muster status` shows what to repair on that host"),
+	"muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`")
+
+func (Rolling) kind() goalKind { return kindRolling }
+
+func (Rolling) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 	joined := c.without(s.outside(c.Inventory))
 	if err := cmp.Or(s.requireRunning(joined.Inventory), c.admitted(s, nil)); err != nil {

@@ -128,6 +128,13 @@ func (s State) withoutLeftovers() State {
 	return s
 }
 
+var kindRotateCA = declareGoal("RotateCA", gatedAndKept,
+	"it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again")
+
+func (RotateCA) kind() goalKind { return kindRotateCA }
+
+func (RotateCA) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (g RotateCA) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
 	if err := s.requireRunning(c.Inventory); err != nil {

@@ -23,6 +23,11 @@ type RotateKeys struct{}
 
 func (RotateKeys) validate(inventory.Inventory) error { return nil }
 
+var kindRotateKeys = declareGoal("RotateKeys", gatedAndKept,
+	"it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again")
+
+func (RotateKeys) kind() goalKind { return kindRotateKeys }
+
 func (RotateKeys) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
 	if err := s.requireRunning(c.Inventory); err != nil {

@@ -40,6 +40,12 @@ func secondSite(inv inventory.Inventory) error {
 	return errors.New("the inventory does not describe a second site: pass the second site's file with -f, and write `standby: {primary: muster.yaml}` in it")
 }
 
+var kindStandby = declareGoal("Standby", ungated, changesSite)
+
+func (Standby) kind() goalKind { return kindStandby }
+
+func (Standby) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
 	for _, name := range c.Names() {
@@ -175,6 +181,12 @@ type EndStandby struct{}
 
 func (EndStandby) validate(inventory.Inventory) error { return nil }
 
+var kindEndStandby = declareGoal("EndStandby", ungated, changesSite)
+
+func (EndStandby) kind() goalKind { return kindEndStandby }
+
+func (EndStandby) losses(State, plan.Plan) []plan.Loss { return nil }
+
 func (EndStandby) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster, Tasks: sites.End(c.phases(s))}
 	return p.Without(s.isLeftOut), nil
@@ -189,6 +201,12 @@ type StandDown struct {
 }
 
 func (StandDown) validate(inventory.Inventory) error { return nil }
+
+var kindStandDown = declareGoal("StandDown", ungated, changesSite)
+
+func (StandDown) kind() goalKind { return kindStandDown }
+
+func (StandDown) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g StandDown) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}

@@ -77,7 +77,7 @@ func lastChange(runs []history.Run) []history.Run {
 		chain = slices.DeleteFunc(slices.Clone(runs), func(r history.Run) bool { return !slices.Contains(undone, r.ID) })
 	} else {
 		for _, r := range runs[last+1:] {
-			if r.Outcome == history.Succeeded || slices.Contains(apart, r.Goal) {
+			if r.Outcome == history.Succeeded || goalKinds[r.Goal].standsAlone {
 				break
 			}
 			chain = append(chain, r)
@@ -87,41 +87,13 @@ func lastChange(runs []history.Run) []history.Run {
 	return chain
 }
 
-// apart are the goals whose runs no other run continues.
-var apart = []string{nameOf[Undo](), nameOf[Rolling](), nameOf[Maintain](), nameOf[PutAside](), nameOf[Sample](), nameOf[Revoke]()}
-
-// goalReasons has why runs for a goal cannot be undone. Those for Converge, and for no goal, depend on their steps.
-var goalReasons = map[string]string{
-	goalApply:               "",
-	"":                      "",
-	goalInstall:             "it has installed the cluster: `muster reset` removes it",
-	goalJoin:                "hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out",
-	goalUpgrade:             "it has changed the version of Kubernetes, which must be changed back in a fixed order: `muster rollback` undoes an upgrade, and `muster apply` undoes a rollback",
-	goalAccept:              "the cluster may now have objects that the previous version cannot read: the only way back is `muster restore` with an older backup",
-	goalRoles:               "hosts have left the cluster and joined with other roles: " + wording.ApplyAgain,
-	nameOf[Adopt]():         "it has taken the cluster over from kubeadm: `muster help adopt-guide` has the way back",
-	nameOf[UpgradeEtcd]():   "it has upgraded etcd and its data: `muster rollback --etcd BUNDLE` returns to the previous version",
-	nameOf[DowngradeEtcd](): "it has downgraded etcd and its data: `muster apply` upgrades it again",
-	nameOf[Remove]():        "hosts have left the cluster, and their data is deleted: `muster join HOST` adds one again",
-	nameOf[Replace]():       "the former machine's certificates are revoked for good: `muster remove HOST` takes the new one out",
-	nameOf[Recover]():       "it has removed members from etcd: `muster replace HOST` restores each of them",
-	nameOf[Reset]():         "it has deleted data of the cluster: `muster reset` completes it, and `muster restore BACKUP` creates the cluster again",
-	nameOf[Restore]():       "it has replaced the data and the keys of the cluster: `muster restore BACKUP` restores another backup",
-	nameOf[RotateCA]():      "it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again",
-	nameOf[RotateKeys]():    "it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again",
-	nameOf[Revoke]():        "certificates are revoked for good: `muster kubeconfig` issues new ones",
-	nameOf[Rolling]():       "muster does not know what a command or a reboot has changed: run the opposite command with `muster rolling`",
-	nameOf[Maintain]():      "it has moved pods: `muster maintenance HOST on|off` changes whether a host takes pods",
-	nameOf[PutAside]():      "it has moved another cluster's data aside: `muster reset` moves it back",
-	nameOf[Sample]():        "it has started a Deployment: delete it with kubectl",
-	nameOf[Standby]():       standbyReason,
-	nameOf[EndStandby]():    standbyReason,
-	nameOf[StandDown]():     standbyReason,
-}
-
-const standbyReason = "it has changed which site runs the cluster or is ready to: see `muster help second-site`"
-
 func (Undo) validate(inventory.Inventory) error { return nil }
+
+var kindUndo = declareLoneGoal("Undo", ungated, onlyApply)
+
+func (Undo) kind() goalKind { return kindUndo }
+
+func (Undo) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
 	s.LeftOut = maps.Clone(s.LeftOut)
@@ -149,8 +121,12 @@ func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
 // refusal returns why the runs cannot be undone, or nil. Hosts with the same reason are named together.
 func (u UndoState) refusal() error {
 	for _, r := range u.Runs {
-		if reason, known := goalReasons[r.Goal]; !known || reason != "" {
-			return &UndoError{r, cmp.Or(reason, "only runs of `muster apply` can be")}
+		kind, known := goalKinds[cmp.Or(r.Goal, kindApply.name)] // a program may run a plan of its own
+		if !known {
+			kind.undo = onlyApply
+		}
+		if kind.undo != undoneBySteps {
+			return &UndoError{r, string(kind.undo)}
 		}
 	}
 	hosts := make(map[string][]string) // by reason
