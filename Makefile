@@ -86,10 +86,6 @@ vet: ## go vet with all build tags, and the build for macOS
 	$(COMPILE) vet -tags grpcnotrace,vm ./e2e/scenarios
 	GOOS=darwin $(COMPILE) build -o /dev/null ./cmd/muster
 
-.PHONY: apidiff
-apidiff: ## the importable packages have all that those of the releases have; part of make test
-	$(GO) test -vet=off -run ReleasedGoAPI ./internal/rules
-
 # Modules of their own: they import k8s.io/kubernetes. -mod=mod lets them follow
 # the versions of the main module.
 .PHONY: oracle

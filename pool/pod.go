@@ -78,13 +78,6 @@ func (p *Pool) CreateService(ctx context.Context, name string, as api.Credential
 	return call[connectivity.Service](ctx, p, name, r)
 }
 
-// StartService is CreateService for endpoints without nodes.
-//
-// Deprecated: Use CreateService.
-func (p *Pool) StartService(ctx context.Context, name string, as api.Credentials, endpoints []netip.Addr, headless bool) (connectivity.Service, error) {
-	return p.CreateService(ctx, name, as, connectivity.ServiceSpec{Endpoints: endpoints, Headless: headless})
-}
-
 // Reserve has a control plane reserve addresses of the ranges for a number of test pods. They are reserved
 // until EndPod, or until the connection ends.
 func (p *Pool) Reserve(ctx context.Context, name string, as api.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error) {

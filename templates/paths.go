@@ -36,7 +36,6 @@ const (
 	SchedulerConfigPath     = "/etc/kubernetes/scheduler.yaml"
 	KubeletConfigPath       = "/var/lib/kubelet/config.yaml"
 	KubeletConf             = "/etc/kubernetes/kubelet.conf"
-	KubeletBootstrapConf    = "/etc/kubernetes/bootstrap-kubelet.conf" // of earlier versions, with a token
 	ContainerdConfigPath    = "/etc/containerd/config.toml"
 	ContainerdSocket        = "/run/containerd/containerd.sock"
 	FlannelNetConfPath      = "/etc/muster/flannel.json"

@@ -62,7 +62,7 @@ func start(t *testing.T) *cluster {
 	c.at = netip.MustParseAddrPort(l.Addr().String())
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	signer := renewal.Signer{Host: c.signer.Host, Logf: c.logf, Revocations: func(context.Context) ([]pki.Revocation, error) { return c.revoked, nil }}
+	signer := renewal.Signer{Host: c.signer.Host, Logf: c.logf, RevocationsOf: func(context.Context, string) ([]pki.Revocation, error) { return c.revoked, nil }}
 	go func() { ended <- signer.Serve(ctx, l) }()
 	t.Cleanup(func() {
 		stop()

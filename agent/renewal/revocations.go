@@ -15,13 +15,6 @@ import (
 	"github.com/muster-project/muster/pki"
 )
 
-// Revocations returns a Signer.Revocations that asks the API server of a control plane.
-//
-// Deprecated: Use RevocationsOf, whose memory does not grow with the number of machines that have left.
-func Revocations(h *host.Host, server string) func(context.Context) ([]pki.Revocation, error) {
-	return func(ctx context.Context) ([]pki.Revocation, error) { return RevocationsOf(h, server)(ctx, "") }
-}
-
 // RevocationsOf returns a Signer.RevocationsOf that asks the API server of a control plane. A
 // host that has the CA keys can issue the certificate for that itself; it is in memory only.
 func RevocationsOf(h *host.Host, server string) func(context.Context, string) ([]pki.Revocation, error) {
@@ -74,13 +67,10 @@ func administrator(ctx context.Context, h *host.Host) (*http.Client, error) {
 
 // left returns when the last machine with a name has left the cluster; zero if none has.
 func (s *Signer) left(ctx context.Context, name string) (time.Time, error) {
-	var all []pki.Revocation
-	var err error
-	if s.RevocationsOf != nil {
-		all, err = s.RevocationsOf(ctx, name)
-	} else if s.Revocations != nil {
-		all, err = s.Revocations(ctx)
+	if s.RevocationsOf == nil {
+		return time.Time{}, nil
 	}
+	all, err := s.RevocationsOf(ctx, name)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("ask the API server which machines have left: %w", err)
 	}

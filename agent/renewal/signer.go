@@ -32,10 +32,8 @@ import (
 type Signer struct {
 	Host *host.Host // has the CA keys, and a file for each host that may ask
 	Logf func(format string, args ...any)
-	// Revocations returns the machines that have left the cluster. This control plane may
-	// have been off when they did. Nil is none.
-	Revocations func(ctx context.Context) ([]pki.Revocation, error)
-	// RevocationsOf replaces Revocations unless it is nil. It may leave out the machines with other names.
+	// RevocationsOf returns the machines with a name that have left the cluster, and may return others too. This
+	// control plane may have been off when they left. Nil is none.
 	RevocationsOf func(ctx context.Context, node string) ([]pki.Revocation, error)
 
 	mu      sync.Mutex

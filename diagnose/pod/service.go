@@ -39,13 +39,6 @@ func CreateService(ctx context.Context, h *host.Host, as host.Credentials, spec 
 	return s, created, err
 }
 
-// StartService is CreateService for endpoints without nodes.
-//
-// Deprecated: Use CreateService.
-func StartService(ctx context.Context, h *host.Host, as host.Credentials, endpoints []netip.Addr, headless bool) (*Service, connectivity.Service, error) {
-	return CreateService(ctx, h, as, connectivity.ServiceSpec{Endpoints: endpoints, Headless: headless})
-}
-
 // Name returns the name of the Service in namespace kube-system.
 func (s *Service) Name() string { return s.name }
 

@@ -5,7 +5,6 @@
 package scenarios
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"strings"
@@ -13,46 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/released"
-	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/lab"
 )
-
-// earlier is the commit whose clusters have to be carried over: the last one with a
-// single control plane.
-const earlier = "915bebd"
-
-// earlierKubernetes is the version that it installs.
-const earlierKubernetes = "1.36.3"
-
-// TestEarlierVersion installs a cluster with an earlier muster and continues with this
-// one. Containers run on, and the Service of the sample answers meanwhile.
-//
-//verify:release
-//verify:uses bundle/modules/kubernetes-1.36
-func TestEarlierVersion(t *testing.T) {
-	u := newUser(t, lab.Spec{Name: "e2e-earlier", Kubernetes: earlierKubernetes, Machines: lab.Standard(1, 2, 0, 1536)})
-	machines := []string{"cp-1", "w-1", "w-2"}
-	bare := u.states(t, machines...)
-	old := u.earlier(t, earlier)
-	t.Log(old.muster(t, "init"))
-	old.muster(t, "sample")
-	u.hello(t)
-	const containers = `jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[*].containerID}{"\n"}{end}`
-	before := u.kubectl(t, "get", "pods", "-l", "app=hello", "-o", containers)
-	u.nextPatch(t)
-	failed := u.whileVisited(t, func() {
-		t.Log(u.muster(t, "apply"))
-		time.Sleep(5 * time.Second) // what was restarted last may fail late
-	})
-	if failed != "" {
-		t.Error(failed)
-	}
-	if diff := difference(before, u.kubectl(t, "get", "pods", "-l", "app=hello", "-o", containers)); diff != "" {
-		t.Errorf("containers were restarted:\n%s", diff)
-	}
-	u.applyNothing(t, machines...)
-	u.reset(t, bare)
-}
 
 // TestReleasedVersion has this muster change, undo, restore and reset what each release has installed and backed up.
 //
@@ -118,20 +79,6 @@ func (u *user) undoesChangeOf(t *testing.T, other *user) {
 	if got := u.on(t, "w-1", "cat /proc/sys/vm/swappiness"); got != "60" {
 		t.Errorf("vm.swappiness is %s after the undo", got)
 	}
-}
-
-// nextPatch has the inventory name the release of the same minor that this muster builds.
-func (u *user) nextPatch(t *testing.T) {
-	t.Helper()
-	text, err := os.ReadFile(u.inventory)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text = bytes.Replace(text, []byte(earlierKubernetes), []byte(kubernetes.Nearest(earlierKubernetes).Version), 1)
-	if err := os.WriteFile(u.inventory, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	u.muster(t, "bundle", "build")
 }
 
 // earlier returns the same person with the muster of a commit.

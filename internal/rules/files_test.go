@@ -37,9 +37,7 @@ func (s source) at(n ast.Node) string {
 }
 
 // sources reads every Go file of the repository, modules of their own included.
-func sources(t *testing.T) []source { return sourcesIn(t, root) }
-
-func sourcesIn(t *testing.T, root string) []source {
+func sources(t *testing.T) []source {
 	t.Helper()
 	var all []source
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

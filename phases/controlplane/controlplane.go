@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
@@ -307,10 +306,6 @@ func approver() (step.List, error) {
 	return step.List{unit, services.Approver().Step()}, nil
 }
 
-// obsoleteBindings are in clusters of earlier versions. They allow a client with a
-// bootstrap token to get the certificate of any node.
-var obsoleteBindings = []string{"muster:kubelet-bootstrap", "muster:approve-node-client"}
-
 // objects returns the steps that apply the roles that hosts need to join, the runtime
 // classes, the priorities of requests, and cluster-info.
 func objects(c phases.Cluster) (step.List, error) {
@@ -330,9 +325,6 @@ func objects(c phases.Cluster) (step.List, error) {
 			return nil, err
 		}
 		steps = append(steps, objects...)
-	}
-	for _, name := range obsoleteBindings {
-		steps = append(steps, step.NoObject{As: c.AsAdmin(), Path: kube.ClusterRoleBindings, Name: name})
 	}
 	return steps, nil
 }

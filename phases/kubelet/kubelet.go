@@ -133,7 +133,6 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	steps = append(append(steps, files...),
 		step.Identity{Request: c.Valid(pki.Kubelet(h.Name)), Server: phases.AnyServer(), CAPath: ca, Config: templates.KubeletConf, Issuer: c.Issuer(pki.Kubernetes)},
-		step.Absent{Path: templates.KubeletBootstrapConf},
 		step.ServingFrom{CAPath: serving, Issuer: c.Issuer(pki.KubeletServing)},
 	)
 	return append(append(steps, c.Start(h, services.Kubelet())...),

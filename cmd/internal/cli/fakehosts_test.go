@@ -138,8 +138,8 @@ func TestHabitsFromKubectl(t *testing.T) {
 	f.expect(exit.OK, "muster "+version.Version, "-v")
 	f.expect(exit.Error, "omit --namespace", "netns", "-n", "shop", "other/web", "--", "true")
 	f.expect(exit.OK, "\nhealthy: true\n", "status", "-o", "yaml")
-	f.expect(exit.Error, "shop", "debug", "netns", "-n", "shop", "web", "--", "true")
-	f.expect(exit.OK, "cp-1\n:4", "__complete", "cluster", "remove", "w-1", "")
+	f.expect(exit.Error, "shop", "netns", "-n", "shop", "web", "--", "true")
+	f.expect(exit.OK, "cp-1\n:4", "__complete", "remove", "w-1", "")
 	f.expect(exit.OK, "Z-last\n:4", "__complete", "backup", "download", "")
 	t.Chdir(t.TempDir()) // so that only $MUSTER_INVENTORY names the cluster
 	for _, flag := range []string{"--selector", "--select", "-l"} {

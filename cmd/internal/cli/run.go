@@ -105,8 +105,8 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	console.AddGroup(root, console.Managing, backupcmd.NewBackupCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
 	console.AddGroup(root, console.Local, inventorycmd.NewInventoryCommand(), addonscmd.NewAddonsCommand(), accesscmd.NewKubeconfigCommand(), bundlecmd.NewBundleCommand(), labcmd.NewLabCommand(), bundlecmd.NewVerifyCommand(), newVersionCommand())
 	root.SetHelpCommand(newHelpCommand())
-	lists := addOccasional(root, "More commands for hosts and the cluster:", newClusterCommand) + "\n\n" +
-		addOccasional(root, "Commands for problems with Services, pods or the network:", newDebugCommand)
+	lists := addOccasional(root, "More commands for hosts and the cluster:", clusterCommands()) + "\n\n" +
+		addOccasional(root, "Commands for problems with Services, pods or the network:", debugCommands())
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w; `%s --help` lists the flags", err, cmd.CommandPath())
 	})
@@ -121,36 +121,32 @@ func newRootCommand(s console.Streams) *cobra.Command {
 // additionalCommands matches the table of commands without a group in cobra's template.
 var additionalCommands = regexp.MustCompile(`Additional Commands:.*\n.*?{{end}}{{end}}`)
 
-// addOccasional adds the commands of a group to the root, and returns their names below a title for the first help page, which
-// a line for each would double. They keep working with the name of the group before them.
-func addOccasional(root *cobra.Command, title string, newGroup func() *cobra.Command) string {
+// addOccasional adds commands to the root, and returns their names below a title for the first help page, which
+// a line for each would double.
+func addOccasional(root *cobra.Command, title string, commands []*cobra.Command) string {
+	root.AddCommand(commands...)
 	var names []string
-	for _, c := range newGroup().Commands() {
-		if c.Name() != "init" {
-			c.GroupID = ""
-			root.AddCommand(c)
-			names = append(names, c.Name())
-		}
+	for _, c := range commands {
+		names = append(names, c.Name())
 	}
-	group := newGroup()
-	group.Hidden = true
-	root.AddCommand(group)
 	return title + "\n  " + strings.Join(prose.Lines(strings.Join(names, ", "), prose.Width-2, ""), "\n  ")
 }
 
-func newClusterCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Join, remove and reboot hosts; restore or reset the cluster", SuggestFor: []string{"host", "hosts", "node", "nodes"}}
-	console.AddGroup(cmd, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewAdoptCommand(), clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(), statuscmd.NewScaleCommand(), clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(),
-		clustercmd.NewUndoCommand(), backupcmd.NewRestoreCommand(), clustercmd.NewResetCommand(), clustercmd.NewPhaseCommand(), clustercmd.NewSampleCommand(), inventorycmd.NewSSHSetupCommand())
-	console.AddGroup(cmd, console.Reading, statuscmd.NewPortsCommand(), statuscmd.NewVulnerabilitiesCommand())
-	console.AddGroup(cmd, console.Managing, accesscmd.NewSecretsCommand(), addonscmd.NewImagesCommand(), backupcmd.NewStandbyCommand())
-	return cmd
+func clusterCommands() []*cobra.Command {
+	return []*cobra.Command{
+		clustercmd.NewAdoptCommand(), clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(),
+		statuscmd.NewScaleCommand(), clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(), clustercmd.NewUndoCommand(),
+		backupcmd.NewRestoreCommand(), clustercmd.NewResetCommand(), clustercmd.NewPhaseCommand(), clustercmd.NewSampleCommand(),
+		inventorycmd.NewSSHSetupCommand(), statuscmd.NewPortsCommand(), statuscmd.NewVulnerabilitiesCommand(),
+		accesscmd.NewSecretsCommand(), addonscmd.NewImagesCommand(), backupcmd.NewStandbyCommand(),
+	}
 }
 
-func newDebugCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "debug", Short: "Find the cause of a problem with Services, pods or the network"}
-	cmd.AddCommand(debugcmd.NewDiagnoseCommand(), debugcmd.NewTestCommand(), debugcmd.NewBenchCommand(), debugcmd.NewNetnsCommand(), debugcmd.NewCaptureCommand(), debugcmd.NewSupportCommand(), debugcmd.NewExplainCommand())
-	return cmd
+func debugCommands() []*cobra.Command {
+	return []*cobra.Command{
+		debugcmd.NewDiagnoseCommand(), debugcmd.NewTestCommand(), debugcmd.NewBenchCommand(), debugcmd.NewNetnsCommand(),
+		debugcmd.NewCaptureCommand(), debugcmd.NewSupportCommand(), debugcmd.NewExplainCommand(),
+	}
 }
 
 func newVersionCommand() *cobra.Command {

@@ -44,6 +44,7 @@ func TestScripts(t *testing.T) {
 			e.Values[machine{}] = new(*sshtest.Server)
 			e.Values[fleetKey{}] = map[string]*fakeNode{}
 			e.Values[windowKey{}] = new(window)
+			e.Values[comparedKey{}] = map[string]bool{}
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -102,6 +103,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if got != want {
 		ts.Fatalf("exit code %d, want %d", got, want)
 	}
+	keepsReleasedFields(ts, args[1:])
 }
 
 // closedPort is a port of 127.0.0.1 where nobody listens.
