@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,17 +14,26 @@ import (
 	"github.com/muster-project/muster/internal/userdir"
 )
 
-// SecureFirstBackup ends an install. If no second machine has a backup, it saves the newest one on this computer. It
-// returns a text about where the backups and their keys are.
-func (c *Cluster) SecureFirstBackup(ctx context.Context) (string, error) {
-	all, _, err := c.Backups(ctx)
-	all = slices.DeleteFunc(all, func(b Backup) bool { return !b.Restorable || b.IsReplica() })
+// secureFirstBackup creates a backup unless the cluster has one, and saves it on this computer unless a second machine
+// has it. It returns Result.BackupKeys. Failures are warnings, because the cluster works.
+func (c *Cluster) secureFirstBackup(ctx context.Context) string {
+	all, _, _ := c.Backups(ctx) // CreateBackup reports a host that does not answer
 	if len(all) == 0 {
-		return "", err // Init has warned
+		created, err := c.CreateBackup(ctx)
+		if err != nil {
+			c.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
+		} else {
+			c.note(fmt.Sprintf("The first backup is on %s, and has passed a test restore.", created.On))
+		}
+		all = append(all, created)
 	}
-	b := all[0]
+	newest := slices.IndexFunc(all, func(b Backup) bool { return b.Restorable && !b.IsReplica() })
+	if newest < 0 {
+		return ""
+	}
+	b := all[newest]
 	if len(b.Replicas) > 0 || len(c.Inventory.Backup.Copies) > 0 {
-		return c.keyPlaces(b), nil
+		return c.keyPlaces(b)
 	}
 	dir, err := userdir.Backups(c.Inventory.Cluster)
 	var saved SavedBackup
@@ -34,9 +42,10 @@ func (c *Cluster) SecureFirstBackup(ctx context.Context) (string, error) {
 		saved, err = c.SaveBackup(ctx, b, dir, keys)
 	}
 	if err != nil {
-		return c.keyPlaces(b), errors.Join(fmt.Errorf("the first backup is only on %s: `muster backup download` saves it here", b.On), err)
+		c.warn(fmt.Sprintf("the first backup is only on %s: %v; `muster backup download` saves it here", b.On, err))
+		return c.keyPlaces(b)
 	}
-	return fmt.Sprintf("No other host has the backup of %s, so it is saved in %s.\n%s", b.On, saved.Path, c.keyPlaces(b)), nil
+	return fmt.Sprintf("No other host has the backup of %s, so it is saved in %s.\n%s", b.On, saved.Path, c.keyPlaces(b))
 }
 
 // keyPlaces describes which files of this computer decrypt a backup.

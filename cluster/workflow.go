@@ -31,6 +31,8 @@ type Result struct {
 	Done bool
 	// Differences are those of hosts that were reset.
 	Differences Differences
+	// BackupKeys is set by Init. It describes which keys restore the backups, and where the first one was saved.
+	BackupKeys string
 }
 
 // ValidateChecks returns an error for each name that no check has.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/cluster/internal/query"
@@ -22,19 +23,13 @@ import (
 // ignore are warnings.
 func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
 	c.start(ctx, nil)
-	r, err := c.apply(ctx, change{Converge: Converge{Ignore: ignore}, installs: true})
-	if err != nil || !r.Done {
-		return r, err
-	}
-	if all, _, _ := c.Backups(ctx); len(all) > 0 {
-		return r, nil
-	}
-	if created, err := c.CreateBackup(ctx); err != nil { // the cluster works
-		c.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
-	} else {
-		c.note(fmt.Sprintf("The first backup is on %s, and has passed a test restore.", created.On))
-	}
-	return r, nil
+	var backingUp sync.WaitGroup
+	var keys string
+	backUp := func() { backingUp.Go(func() { keys = c.secureFirstBackup(ctx) }) } // while the pods are tested
+	r, err := c.apply(ctx, change{Converge: Converge{Ignore: ignore}, installs: true, ran: backUp})
+	backingUp.Wait()
+	r.BackupKeys = keys
+	return r, err
 }
 
 // Join adds hosts of the inventory to the running cluster, and tests a pod on each.
@@ -99,6 +94,7 @@ type change struct {
 	running  bool // the cluster has to exist
 	saved    *saved.Plan
 	begin    func(plan.Plan) error // is called after all checks and questions; may be nil
+	ran      func()                // is called after the run, before the hosts are verified; may be nil
 }
 
 // apply has the stages of Init, Join and Apply.
@@ -144,6 +140,9 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 		return r, err
 	}
 	c.warnUnlisted(r.Before)
+	if g.ran != nil {
+		g.ran()
+	}
 
 	// Verify.
 	return r, errors.Join(c.verifyInstall(ctx, r.Before, g), LeftOut(r.Plan), c.abandoned(r.Before, g.Converge))

@@ -45,28 +45,17 @@ func NewInitCommand() *cobra.Command {
 }
 
 func (o *initOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	if err := c.Report(c.Init(ctx, o.Ignore...)); err != nil {
+	r, err := c.Init(ctx, o.Ignore...)
+	if r.BackupKeys != "" {
+		defer c.Say("%s", r.BackupKeys) // as the last lines
+	}
+	if err := c.Report(r, err); err != nil || o.DryRun {
 		return err
 	}
-	if o.DryRun {
-		return nil
-	}
-	defer reportBackups(ctx, c)
 	if err := c.LogIn(ctx, o.kube); err != nil {
 		return fmt.Errorf("cluster %s runs, but is not in your kubeconfig: %w", c.Inventory.Cluster, err)
 	}
 	return nil
-}
-
-// reportBackups prints the last lines of an install: where the key of the backups is.
-func reportBackups(ctx context.Context, c *session.Session) {
-	text, err := c.SecureFirstBackup(ctx)
-	if err != nil { // the cluster works
-		c.Warn(err.Error())
-	}
-	if text != "" {
-		c.Say("%s", text)
-	}
 }
 
 type joinOptions struct{ session.Flags }
