@@ -25,12 +25,12 @@ linters:
     depguard:
       rules:
         ssh:
-          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/ssh/internal/*/*.go", "!**/remote/sshtest/*.go", "!**/e2e/fakefleet/*.go", "!**/bundle/signature*.go", "!**/internal/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backup/target/*.go", "!**/internal/sshkey/*.go"]
+          files: ["$all", "!**/remote/ssh/*.go", "!**/remote/ssh/internal/*/*.go", "!**/testutil/sshtest/*.go", "!**/e2e/fakefleet/*.go", "!**/bundle/signature*.go", "!**/credentials/sshsignature/*.go", "!**/lab/*.go", "!**/backup/*.go", "!**/backupcopy/target/*.go", "!**/credentials/sshkey/*.go"]
           deny:
             - pkg: golang.org/x/crypto/ssh
               desc: host keys are checked in one place, remote/ssh
         netlink:
-          files: ["$all", "!**/proxier/kernel/*.go", "!**/proxier/takeover/*.go", "!**/proxier/neighbours/*.go", "!**/agent/*.go", "!**/agent/reconciler/*.go", "!**/lab/*.go", "!**/vip/*.go", "!**/underlay/*.go", "!**/internal/netdump/*.go", "!**/internal/netnstest/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go"]
+          files: ["$all", "!**/proxier/kernel/*.go", "!**/proxier/takeover/*.go", "!**/proxier/neighbours/*.go", "!**/agent/*.go", "!**/daemon/reconciler/*.go", "!**/lab/*.go", "!**/vip/*.go", "!**/underlay/*.go", "!**/network/netdump/*.go", "!**/testutil/netnstest/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go"]
           deny:
             - pkg: github.com/vishvananda/netlink
               desc: the proxier talks to the kernel in proxier/kernel, takeover and neighbours only; the agent reads it for its snapshot, its reconciler repairs the pod network, and underlay adds pods to the network of the machines
@@ -88,7 +88,7 @@ linters:
       - text: Error return value of .*[cC]lose. is not checked
         linters: [errcheck]
       # The contract of these stands on the interfaces in step.go, once.
-      - path: ^plan/step/
+      - path: ^internal/step/
         text: (Touches|Within|Depends|OnNodes|UnitNames|Requests|Reset) should have comment
         linters: [revive]
       - path: (_test\.go|test/[^/]*\.go)$

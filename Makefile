@@ -90,22 +90,22 @@ vet: ## go vet with all build tags, and the build for macOS
 # the versions of the main module.
 .PHONY: oracle
 oracle: ## the proxier against kube-proxy's tests, configuration against the API server's and containerd's code
-	cd proxier/oracle && $(COMPILE) test -mod=mod ./...
+	cd internal/daemon/proxier/oracle && $(COMPILE) test -mod=mod ./...
 	cd templates/oracle && $(COMPILE) test -mod=mod ./...
-	cd bundle/modules/containerd && $(COMPILE) test .
-	cd bundle/modules/distribution && $(COMPILE) test .
-	cd bundle/modules/cert-manager && $(COMPILE) test .
-	for m in bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
+	cd internal/bundle/modules/containerd && $(COMPILE) test .
+	cd internal/bundle/modules/distribution && $(COMPILE) test .
+	cd internal/bundle/modules/cert-manager && $(COMPILE) test .
+	for m in internal/bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test github.com/muster-project/muster/internal/bundle/modules/kubernetes/fields) || exit; done
 
 # Prometheus takes minutes to compile.
 .PHONY: monitoring
 monitoring: ## the programs of the add-on monitoring: each alert rule, and what Alertmanager makes of its configuration
-	for m in alertmanager node-exporter prometheus; do (cd bundle/modules/$$m && $(GO) test ./...) || exit; done
+	for m in alertmanager node-exporter prometheus; do (cd internal/bundle/modules/$$m && $(GO) test ./...) || exit; done
 
 .PHONY: browser
 browser: NEEDS = browser
 browser: tools ## the pages of muster ui in Chromium; MUSTER_TEST_SCREENSHOTS=DIRECTORY keeps pictures of them
-	$(GO) test -tags grpcnotrace,browser -count 1 -run ^TestBrowser ./ui
+	$(GO) test -tags grpcnotrace,browser -count 1 -run ^TestBrowser ./cmd/internal/ui
 
 # helm and k9s take minutes to compile.
 .PHONY: clients
@@ -116,10 +116,10 @@ clients: tools ## build crictl, helm and k9s, and use each with a cluster on a v
 .PHONY: releases
 releases: NEEDS = bundle
 releases: tools $(BIN)/muster ## build every supported version of Kubernetes; its programs read what muster writes for them
-	set -e; for module in bundle/modules/kubernetes-*; do \
+	set -e; for module in internal/bundle/modules/kubernetes-*; do \
 	  version=$$(sed -n 's/^\tk8s\.io\/kubernetes v\([0-9.]*\).*/\1/p' $$module/go.mod); \
 	  $(BIN)/muster bundle build --kubernetes $$version; \
-	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/...); \
+	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/internal/bundle/modules/kubernetes/...); \
 	done
 
 .PHONY: race
@@ -128,7 +128,7 @@ race: export CGO_ENABLED = 1
 # Each program would sleep for a second at its end, and the tests of the shim start thousands.
 race: export GORACE = atexit_sleep_ms=0
 race: tools ## unit tests with the race detector
-	$(GO) test -race ./agent/... ./pool/... ./plan/... ./proxier/... ./remote/... ./facts/... ./kubeconfig/... ./shim/... ./ui/...
+	$(GO) test -race ./internal/agent/... ./internal/hostconn/... ./plan/... ./internal/daemon/proxier/... ./remote/... ./internal/daemon/reconciler/... ./internal/daemon/renewal/... ./internal/kube/kubeconfig/... ./internal/daemon/shim/... ./cmd/internal/ui/...
 
 .PHONY: e2e
 e2e: NEEDS = lab bundle $(if $(MUSTER_E2E_ALL),emulator scenarios vagrant)
@@ -162,7 +162,7 @@ verify: tools $(BIN)/muster ## the scenarios whose inputs have changed; RUN=PATT
 # times; with the 300 of `make e2e` it would be hours.
 .PHONY: soak
 soak: tools $(BIN)/muster ## kill the proxier after every operation, a thousand workers of the shim, and containerd under 100 pods: two hours
-	MUSTER_TEST_KILLS=1000 MUSTER_TEST_EXECS=20000 $(GO) test -count 1 -timeout 2h -v -run 'Killed|Leave' ./shim/suite
+	MUSTER_TEST_KILLS=1000 MUSTER_TEST_EXECS=20000 $(GO) test -count 1 -timeout 2h -v -run 'Killed|Leave' ./internal/daemon/shim/suite
 	$(BIN)/muster bundle build
 	$(GO) test -tags grpcnotrace,vm,soak -count 1 -timeout 1h -v -run HundredPods ./e2e/scenarios
 	MUSTER_TEST_RUN=KilledAfterAnyOperation MUSTER_TEST_SERVICES=40 MUSTER_TEST_POSITIONS=all \
@@ -214,8 +214,8 @@ shim-conformance: tools $(BIN)/muster ## containerd's own tests of shims: docs/s
 # The server is a module of its own: its dependencies are many.
 .PHONY: s3
 s3: ## copies of backups on a real S3 server
-	cd backup/target/s3server && $(GO) build -o $(abspath $(BIN))/versitygw github.com/versity/versitygw/cmd/versitygw
-	MUSTER_TEST_S3_SERVER=$(abspath $(BIN))/versitygw $(GO) test -count 1 -v -run RealS3 ./backup/target
+	cd internal/backupcopy/target/s3server && $(GO) build -o $(abspath $(BIN))/versitygw github.com/versity/versitygw/cmd/versitygw
+	MUSTER_TEST_S3_SERVER=$(abspath $(BIN))/versitygw $(GO) test -count 1 -v -run RealS3 ./internal/backupcopy/target
 
 # The former program is that of a commit with the minor version of etcd before.
 .PHONY: etcd-versions
@@ -225,12 +225,12 @@ etcd-versions: commit-11907cf ## members of etcd change to the next minor versio
 	rm -rf $(BIN)/.former
 	$(GO) build -o $(BIN)/muster-etcd ./cmd/muster-etcd
 	MUSTER_TEST_FORMER_ETCD=$(abspath $(BIN))/muster-etcd-former MUSTER_TEST_CURRENT_ETCD=$(abspath $(BIN))/muster-etcd \
-		$(GO) test -tags grpcnotrace,former -count 1 -timeout 30m -run Former ./etcd/member
+		$(GO) test -tags grpcnotrace,former -count 1 -timeout 30m -run Former ./internal/daemon/etcd/member
 
 .PHONY: arm64
 arm64: NEEDS = bundle arm64
 arm64: tools ## programs for hosts with arm64, started in an emulator
-	$(GO) test -tags grpcnotrace,qemu -count 1 -timeout 30m -v -run ForARM64 ./bundle/build
+	$(GO) test -tags grpcnotrace,qemu -count 1 -timeout 30m -v -run ForARM64 ./internal/bundle/build
 
 .PHONY: release
 release reproducible: NEEDS = bundle arm64 release
@@ -246,12 +246,13 @@ reproducible: tools ## build the release twice, in two directories, and compare 
 	release/reproducible.sh
 
 .PHONY: outdated
-outdated: ## newer releases and known vulnerabilities of what is pinned; go doc ./bundle/build says how to raise it
+outdated: ## newer releases and known vulnerabilities of what is pinned; go doc ./internal/bundle/build says how to raise it
 	@$(GO) run ./cmd/internal/outdated
 
+# With its default limit git takes many moved files for new ones.
 .PHONY: lint
 lint: commit-$(RELEASED) $(GOLANGCI) ## the linter, with .golangci.yml, on the code that is newer than commit 9fac7d36
-	$(GOLANGCI) run --new-from-rev $(RELEASED) --build-tags $(TAGS) ./...
+	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=diff.renameLimit GIT_CONFIG_VALUE_0=0 $(GOLANGCI) run --new-from-rev $(RELEASED) --build-tags $(TAGS) ./...
 
 $(GOLANGCI):
 	mkdir -p $(@D)

@@ -23,10 +23,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 )
 
 const checksum = "0123456789abcdef"

@@ -2,7 +2,7 @@
 
 package addons
 
-import "github.com/muster-project/muster/pki"
+import "github.com/muster-project/muster/internal/pki"
 
 // AddressesRBAC is what `muster-node addresses` needs to assign addresses to pods, and what nodes
 // need to read them.

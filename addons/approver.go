@@ -2,7 +2,7 @@
 
 package addons
 
-import "github.com/muster-project/muster/pki"
+import "github.com/muster-project/muster/internal/pki"
 
 // ApproverRBAC is what `muster-node approve` needs: to see certificate
 // requests and the addresses of hosts, and to approve for one signer only.

@@ -2,7 +2,7 @@
 
 package addons
 
-import "github.com/muster-project/muster/pki"
+import "github.com/muster-project/muster/internal/pki"
 
 // BalancerRBAC is what `muster-node balance` needs: to follow the list of API
 // servers, which they keep themselves.

@@ -2,7 +2,7 @@
 
 package addons
 
-import "github.com/muster-project/muster/pki"
+import "github.com/muster-project/muster/internal/pki"
 
 // BootstrapRBAC lets people administer, kubelets renew their client
 // certificates, and the API server reach kubelets. Nothing here approves the

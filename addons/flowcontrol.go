@@ -2,7 +2,7 @@
 
 package addons
 
-import "github.com/muster-project/muster/pki"
+import "github.com/muster-project/muster/internal/pki"
 
 // FlowControl gives three kinds of requests priority levels of their own, so that they cannot delay the Leases of nodes
 // or the controllers: what the programs of all nodes read, Events, and lists of the whole cluster (KEP-1040).

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -89,7 +89,7 @@ func TestIngressOptions(t *testing.T) {
 
 // Traefik and the kinds of the Gateway API are of one version.
 func TestGatewayKindsFitTraefik(t *testing.T) {
-	requirements, err := os.ReadFile("../bundle/modules/traefik/go.mod")
+	requirements, err := os.ReadFile("../internal/bundle/modules/traefik/go.mod")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -41,7 +41,7 @@ func installed(t *testing.T, name string, options map[string][]string, others ..
 	return a
 }
 
-// Secrets are read from files. The module bundle/modules/alertmanager reads the golden file.
+// Secrets are read from files. The module internal/bundle/modules/alertmanager reads the golden file.
 func TestMonitoringReceivers(t *testing.T) {
 	a := installed(t, catalogue.Monitoring, map[string][]string{
 		"mail": {"a@example.org", "b@example.org"}, "mailServer": {"smtp.example.org:587"}, "mailFrom": {"c@example.org"}, "mailUser": {"c: \"x"},

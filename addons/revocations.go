@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/revocations"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/revocations"
 )
 
 // The ConfigMap that keeps the revocations of a cluster, one entry for each

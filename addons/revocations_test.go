@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 func TestRevocationsRoundTrip(t *testing.T) {

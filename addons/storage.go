@@ -5,7 +5,7 @@ package addons
 import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 )
 
 // Percent returns a part of an option that is the size of a volume, in MiB.

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/internal/strictyaml"
+	"github.com/muster-project/muster/internal/text/strictyaml"
 )
 
 // Defaults.

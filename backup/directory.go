@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/muster-project/muster/backup/internal/storefile"
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/backupcopy/storefile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 // Directory is a Store of the files in an existing directory.

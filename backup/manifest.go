@@ -2,7 +2,7 @@
 
 // Package backup is the format of a cluster's backups, the configuration of the program
 // that makes them, and the rules by which they are listed, copied and deleted. It
-// imports nothing of etcd: package etcd/member reads, tests and restores the database.
+// imports nothing of etcd: package internal/daemon/etcd/member reads, tests and restores the database.
 //
 // A backup is two files: CLUSTER-20261222T010203Z-HOST.backup, encrypted by age
 // (https://age-encryption.org/v1), and the same name with .json, which describes it

@@ -20,7 +20,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 // maxMemory bounds what Open keeps in memory: the manifest, and together all files but

@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 // OperatorKey returns the public key of an identity file of age. If there is no such file,

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 // Writer is a host that copies its backups to targets.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 // Write creates a backup, encrypted to the public keys, and the file that describes it

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 )

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/phasestest"
 )
 
 // printing is a host whose programs all print this text.

@@ -11,18 +11,18 @@ import (
 	"net"
 	"slices"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/upgrade"
 )
 
 // Adopt replaces the services of a running kubeadm cluster by muster's, or continues with that. Its plan is

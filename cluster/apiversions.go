@@ -5,7 +5,7 @@ package cluster
 import (
 	"cmp"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 )

@@ -5,9 +5,9 @@ package cluster
 import (
 	"testing"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan/history"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/cluster/internal/query"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
@@ -111,7 +111,7 @@ func (c *Cluster) createOnFirst(ctx context.Context, servers []string) (Backup, 
 			}
 			return createBackup(ctx, c.Pool, host)
 		}
-		errs = append(errs, &pool.HostError{Host: host, Err: err})
+		errs = append(errs, &hostconn.HostError{Host: host, Err: err})
 	}
 	return Backup{}, errors.Join(errs...)
 }
@@ -142,16 +142,16 @@ func createBackup(ctx context.Context, r Runner, host string) (Backup, error) {
 		if run != nil && run.Problem != "" {
 			problem = errors.New(run.Problem)
 		}
-		return Backup{}, &pool.HostError{Host: host, Err: fmt.Errorf("create a backup: %w", problem)}
+		return Backup{}, &hostconn.HostError{Host: host, Err: fmt.Errorf("create a backup: %w", problem)}
 	}
 	made := Backup{Entry: *run.Backup, On: host}
 	if !made.Restorable {
-		return made, &pool.HostError{Host: host, Err: fmt.Errorf("%s cannot be restored: %s", made.Backup.Name, made.Problem)}
+		return made, &hostconn.HostError{Host: host, Err: fmt.Errorf("%s cannot be restored: %s", made.Backup.Name, made.Problem)}
 	}
 	var errs []error
 	for _, copied := range run.Copies {
 		if copied.Problem != "" {
-			errs = append(errs, &pool.HostError{Host: host, Err: fmt.Errorf("copy the backup to %s: %s", copied.Target, copied.Problem)})
+			errs = append(errs, &hostconn.HostError{Host: host, Err: fmt.Errorf("copy the backup to %s: %s", copied.Target, copied.Problem)})
 		}
 	}
 	return made, errors.Join(errs...)
@@ -161,11 +161,11 @@ func createBackup(ctx context.Context, r Runner, host string) (Backup, error) {
 func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 	link, err := c.Pool.Link(ctx, b.On)
 	if err != nil {
-		return &pool.HostError{Host: b.On, Err: err}
+		return &hostconn.HostError{Host: b.On, Err: err}
 	}
 	file, err := link.Start(ctx, remote.Cmd{Argv: []string{"cat", query.BackupPath(b)}})
 	if err != nil {
-		return &pool.HostError{Host: b.On, Err: err}
+		return &hostconn.HostError{Host: b.On, Err: err}
 	}
 	defer file.Close()
 	sum := sha256.New()
@@ -174,10 +174,10 @@ func (c *Cluster) Download(ctx context.Context, b Backup, w io.Writer) error {
 		err = file.Wait()
 	}
 	if err != nil {
-		return &pool.HostError{Host: b.On, Err: fmt.Errorf("download %s: %w", b.Backup.Name, err)}
+		return &hostconn.HostError{Host: b.On, Err: fmt.Errorf("download %s: %w", b.Backup.Name, err)}
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != b.Backup.SHA256 {
-		return &pool.HostError{Host: b.On, Err: fmt.Errorf("download %s: %d bytes with checksum %.12s, want %d with %.12s: the file on the host is damaged; use another backup",
+		return &hostconn.HostError{Host: b.On, Err: fmt.Errorf("download %s: %d bytes with checksum %.12s, want %d with %.12s: the file on the host is damaged; use another backup",
 			b.Backup.Name, n, got, b.Backup.Size, b.Backup.SHA256)}
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/internal/system/userdir"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 func TestSSHKeysAsRecipients(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/query"
 )
 
 // HostCertificates are the certificates on one host.

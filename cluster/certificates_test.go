@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

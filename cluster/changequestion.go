@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/bundle"
 )
 
 // changeQuestion returns what to ask before a change, or nil. A saved plan has been reviewed, and a restore and

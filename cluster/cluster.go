@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
 )
 
 // Cluster is a cluster that an inventory describes, with the connections to its
@@ -20,7 +20,7 @@ import (
 type Cluster struct {
 	Inventory inventory.Inventory
 	Artifacts phases.Artifacts // a *bundle.Bundle
-	Pool      *pool.Pool
+	Pool      *hostconn.Pool
 	// LeaveOut reports whether Observe goes on without a host that returned err. Nil
 	// is never: then nothing is uploaded to any host while one cannot be reached. Workflows set it.
 	LeaveOut func(h inventory.Host, err error) bool

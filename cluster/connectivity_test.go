@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 )
 
 // reaching are hosts whose connections all work; errs are why some do not answer.
@@ -83,7 +83,7 @@ func TestConnectivity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reaching{pods: map[string]bool{}, errs: map[string]error{"cp-1": errors.New("no answer within 15s"), "w-3": pool.ErrOtherRelease}}
+	r := &reaching{pods: map[string]bool{}, errs: map[string]error{"cp-1": errors.New("no answer within 15s"), "w-3": hostconn.ErrOtherRelease}}
 	report, err := cluster.ConnectivityWith(t.Context(), inv, r, nil, 0, false)
 	if err != nil {
 		t.Fatal(err)

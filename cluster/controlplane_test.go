@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -19,12 +19,12 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/standby"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
@@ -89,7 +89,7 @@ func (c *Cluster) eachControlPlane(do func(i int, host string) error) error {
 	for i, host := range hosts {
 		all.Go(func() {
 			if err := do(i, host); err != nil {
-				errs[i] = &pool.HostError{Host: host, Err: err}
+				errs[i] = &hostconn.HostError{Host: host, Err: err}
 			}
 		})
 	}
@@ -149,7 +149,7 @@ func (c *Cluster) missing(ctx context.Context, t plan.Task) string {
 		})
 	}
 	switch {
-	case errors.Is(err, pool.ErrOtherRelease), errors.Is(err, pool.ErrNotInstalled):
+	case errors.Is(err, hostconn.ErrOtherRelease), errors.Is(err, hostconn.ErrNotInstalled):
 		return "its programs are those of another version, or were never uploaded: run `muster standby setup`"
 	case err != nil:
 		return err.Error()
@@ -228,7 +228,7 @@ const headerSize = 64 << 10
 func (c *Cluster) TestCopy(ctx context.Context, b Backup, identities []age.Identity) (standby.Test, error) {
 	var test standby.Test
 	fail := func(err error) (standby.Test, error) {
-		return test, &pool.HostError{Host: b.On, Err: fmt.Errorf("test %s: %w", b.Backup.Name, err)}
+		return test, &hostconn.HostError{Host: b.On, Err: fmt.Errorf("test %s: %w", b.Backup.Name, err)}
 	}
 	begin, err := c.Pool.Run(ctx, b.On, "head", "-c", strconv.Itoa(headerSize), query.BackupPath(b))
 	if err != nil {

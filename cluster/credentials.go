@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubeconfig"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/pool"
 )
 
 // unrecordedValidity is that of an administrator's certificate that the cluster could not record. It is enough to
@@ -34,7 +34,7 @@ func (c *Cluster) Credentials(ctx context.Context, path, name string) (kubeconfi
 		}
 	}
 	revoked, unrecorded := c.revokedPeople(ctx)
-	request := revoked.Reissue(pki.Admin(pool.Name()))
+	request := revoked.Reissue(pki.Admin(hostconn.Name()))
 	if reusable(entry, request, revoked, unrecorded == nil) {
 		if unrecorded == nil {
 			unrecorded = c.logins().Add(ctx, entry.Cert) // an earlier release may have issued it

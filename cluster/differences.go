@@ -3,8 +3,8 @@
 package cluster
 
 import (
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Differences are what a reset could not return to what it was before the install, by

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
 )
 
 // Drift is how a cluster differs from its inventory.
@@ -88,7 +88,7 @@ func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (
 	for _, name := range s.remaining(c.Names()) {
 		d.Unknown[name] = "it was not compared"
 	}
-	if ctx.Err() == nil && (errors.Is(err, pool.ErrOtherRelease) || errors.Is(err, pool.ErrNotInstalled)) {
+	if ctx.Err() == nil && (errors.Is(err, hostconn.ErrOtherRelease) || errors.Is(err, hostconn.ErrNotInstalled)) {
 		return d, nil // no plan can be made without these hosts, which are in Drifted
 	}
 	return d, err
@@ -113,9 +113,9 @@ func (d *Drift) addUninstalled(s State) bool {
 func (d *Drift) addLeftOut(s State) {
 	for name, err := range s.LeftOut {
 		switch {
-		case errors.Is(err, pool.ErrOtherRelease):
+		case errors.Is(err, hostconn.ErrOtherRelease):
 			d.Drifted[name] = []string{"it has the programs of another bundle"}
-		case errors.Is(err, pool.ErrNotInstalled):
+		case errors.Is(err, hostconn.ErrNotInstalled):
 			d.Drifted[name] = []string{notInstalled}
 		default:
 			d.Unknown[name] = err.Error()

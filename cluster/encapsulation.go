@@ -5,7 +5,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/templates"

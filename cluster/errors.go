@@ -11,12 +11,12 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -27,7 +27,7 @@ var ErrNothingChanged = errors.New("no host was changed")
 // entered, or that the connection to it was lost.
 func Unreachable(err error) bool {
 	return errtree.Has[*ssh.HostKeyChangedError](err) || errtree.Has[*ssh.HostKeyUnknownError](err) || errtree.Has[*ssh.AuthError](err) || errtree.Has[*ssh.SudoError](err) ||
-		errtree.Has[*ssh.ShellError](err) || errtree.Has[*ssh.UnreachableError](err) || errtree.Has[*ssh.LostError](err) || errtree.Has[*pool.SilentError](err)
+		errtree.Has[*ssh.ShellError](err) || errtree.Has[*ssh.UnreachableError](err) || errtree.Has[*ssh.LostError](err) || errtree.Has[*hostconn.SilentError](err)
 }
 
 // Absent is a Cluster.LeaveOut that goes on without hosts that cannot be reached. Plan

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/remote"
 )
 

@@ -10,16 +10,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	phase "github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/upgrade"
 )
 
 // EtcdVersions are the versions of etcd in the programs muster-etcd, such as 3.7.5.

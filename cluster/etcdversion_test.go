@@ -15,10 +15,10 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/remote"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )

@@ -5,10 +5,10 @@ package cluster
 import (
 	"context"
 
-	"github.com/muster-project/muster/cluster/internal/health"
-	"github.com/muster-project/muster/cluster/internal/inspect"
-	"github.com/muster-project/muster/diagnose/objects"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/inspect"
 )
 
 // ObserveWith is Observe with other connections than those of a pool.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-project/muster/internal/firewall"
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/network/firewall"
+	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/inventory"
 )
 

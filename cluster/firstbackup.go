@@ -11,7 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/internal/system/userdir"
 )
 
 // secureFirstBackup creates a backup unless the cluster has one, and saves it on this computer unless a second machine

@@ -16,11 +16,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/muster-project/muster/backup/standby"
-	"github.com/muster-project/muster/etcd/membership"
+	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/daemon/etcd/membership"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -43,7 +43,7 @@ func (c *Cluster) Answering(ctx context.Context, first inventory.Inventory, ca [
 	for i, h := range hosts {
 		for _, dial := range dialers {
 			tried.Go(func() {
-				if isServer(ctx, dial, netip.AddrPortFrom(h.Address, services.APIPort).String(), ca) {
+				if isServer(ctx, dial, netip.AddrPortFrom(h.Address, units.APIPort).String(), ca) {
 					serves[i].Store(true)
 				}
 			})
@@ -190,6 +190,6 @@ func HasCopy(all []Copies, b Backup) error {
 		}
 		reasons = append(reasons, c.Problems(time.Now())...)
 	}
-	return &pool.HostError{Host: b.On, Err: fmt.Errorf("no host of the second site has fetched %s: %s; see `journalctl -u %s` there",
+	return &hostconn.HostError{Host: b.On, Err: fmt.Errorf("no host of the second site has fetched %s: %s; see `journalctl -u %s` there",
 		b.Backup.Name, strings.Join(reasons, "; "), templates.StandbyService)}
 }

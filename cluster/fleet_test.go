@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/plan/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubeconfig"
-	"github.com/muster-project/muster/pki"
 )
 
 func TestTheEndOfADrillKeepsTheLoginOfTheLiveCluster(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/internal/sops"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"

@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
 )
 
 func planner(t *testing.T) *cluster.Cluster {
@@ -70,7 +70,7 @@ func TestPlan(t *testing.T) {
 			state: func(s *cluster.State) { s.LeftOut["w-1"] = errors.New("down"); delete(s.Facts, "w-1") },
 		},
 		"no host is left": {
-			goal: cluster.Converge{Hosts: []string{"w-1"}}, err: &pool.HostError{}, text: "w-1: down",
+			goal: cluster.Converge{Hosts: []string{"w-1"}}, err: &hostconn.HostError{}, text: "w-1: down",
 			state: func(s *cluster.State) { s.LeftOut["w-1"] = errors.New("down") },
 		},
 		"unfit": {

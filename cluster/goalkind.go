@@ -3,7 +3,7 @@
 package cluster
 
 import (
-	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 )

@@ -6,9 +6,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/health"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
-	"github.com/muster-project/muster/version"
 )
 
 // History returns the runs that have changed the cluster, newest first, from the records of all hosts that answer.
@@ -38,7 +38,7 @@ type record struct {
 func (c *Cluster) newRecord(p plan.Plan, next func(plan.Event)) *record {
 	begun := time.Now()
 	r := &record{next: next, failed: make(map[string]bool), run: history.Run{
-		ID: history.NewID(begun), Operator: pool.Name(), Command: c.Command, Version: version.Version, Begun: begun,
+		ID: history.NewID(begun), Operator: hostconn.Name(), Command: c.Command, Version: version.Version, Begun: begun,
 		Outcome: history.Unfinished, Goal: p.Goal, Undoes: p.Undoes,
 	}}
 	if slices.ContainsFunc(p.Tasks, backup.CopiesInventory) {

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/muster-project/muster/internal/imagearchive"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/image/imagearchive"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // readArchives checks the inventory's archives of images. Only its first call in a process reads them.

@@ -12,13 +12,13 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/cluster/internal/inspect"
-	"github.com/muster-project/muster/images"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/image"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -26,25 +26,25 @@ import (
 const pushValidity = 24 * time.Hour
 
 // Images returns the registry of the add-on. Its connections go through a control plane, and end with ctx.
-func (c *Cluster) Images(ctx context.Context) (images.Registry, error) {
+func (c *Cluster) Images(ctx context.Context) (image.Registry, error) {
 	known, _ := catalogue.Find(catalogue.Registry)
 	if _, on := c.Inventory.Addon(known.Name); !on {
-		return images.Registry{}, errors.New("the cluster has no registry: run `muster addons enable registry`, then `muster apply`")
+		return image.Registry{}, errors.New("the cluster has no registry: run `muster addons enable registry`, then `muster apply`")
 	}
 	ips, err := phases.Cluster{Inventory: c.Inventory}.ServiceIP(known.ServiceIP)
 	if err != nil {
-		return images.Registry{}, err
+		return image.Registry{}, err
 	}
 	link, err := c.anyControlPlane(ctx)
 	if err != nil {
-		return images.Registry{}, err
+		return image.Registry{}, err
 	}
 	client, err := c.publisher(ctx)
 	if err != nil {
-		return images.Registry{}, err
+		return image.Registry{}, err
 	}
 	client.ServerName = ips[0].String()
-	return images.Registry{Host: inventory.ClusterRegistry, Transport: &http.Transport{
+	return image.Registry{Host: inventory.ClusterRegistry, Transport: &http.Transport{
 		TLSClientConfig: client, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 30 * time.Second,
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
 			return inspect.Connect(ctx, link, netip.AddrPortFrom(ips[0], 443))
@@ -57,7 +57,7 @@ func (c *Cluster) anyControlPlane(ctx context.Context) (*ssh.Conn, error) {
 	var errs []error
 	for _, name := range c.ControlPlanes() {
 		if _, err := c.Pool.Host(ctx, name); err != nil {
-			errs = append(errs, &pool.HostError{Host: name, Err: err})
+			errs = append(errs, &hostconn.HostError{Host: name, Err: err})
 			continue
 		}
 		return c.Pool.Link(ctx, name)
@@ -67,7 +67,7 @@ func (c *Cluster) anyControlPlane(ctx context.Context) (*ssh.Conn, error) {
 
 // publisher returns the configuration of a client that may change images.
 func (c *Cluster) publisher(ctx context.Context) (*tls.Config, error) {
-	request := pki.Admin(pool.Name())
+	request := pki.Admin(hostconn.Name())
 	request.Validity = pushValidity
 	login, err := c.entry(ctx, "")
 	if err == nil { // the key never leaves this process, so the cluster needs no record of it

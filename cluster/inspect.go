@@ -7,12 +7,12 @@ import (
 	"io"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/inspect"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/diagnose/objects"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/diagnose/stuck"
-	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -94,7 +94,7 @@ func (c *Cluster) Journal(ctx context.Context, host, unit string, lines int) (st
 
 // Releases returns what the hosts have, sorted by artifact and version. The errors are those of the hosts that did
 // not answer.
-func (c *Cluster) Releases(ctx context.Context) ([]Release, []*pool.HostError) {
+func (c *Cluster) Releases(ctx context.Context) ([]Release, []*hostconn.HostError) {
 	return inspect.Releases(ctx, c.Pool, c.Names())
 }
 

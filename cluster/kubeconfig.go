@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
+	"github.com/muster-project/muster/internal/network/ports"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubeconfig"
-	"github.com/muster-project/muster/pki"
 )
 
 // Kubeconfig is the entry of a cluster in the operator's kubeconfig.

@@ -10,11 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 )
 
 // proxying are hosts whose API server gets an error from the kubelet of w-1; nil is no answer at all.
@@ -26,7 +26,7 @@ type proxying struct {
 func (p proxying) Get(ctx context.Context, _ string, _ host.Credentials, path string) ([]byte, error) {
 	switch {
 	case !strings.Contains(path, "/proxy/"):
-		return nil, pool.ErrNotConnected // kubectl answers
+		return nil, hostconn.ErrNotConnected // kubectl answers
 	case !strings.HasPrefix(path, "/api/v1/nodes/w-1/"):
 		return []byte("ok"), nil
 	case p.err == nil:
@@ -51,7 +51,7 @@ func TestStatusFindsUnreachedKubelets(t *testing.T) {
 		"rejected":         {proxying{healthy(), rejected}, "false w-1 kubelet-unreached [from cp-1: no route to host]", false},
 		"dropped":          {proxying{healthy(), nil}, "false w-1 kubelet-unreached [from cp-1: no answer within 15s]", true},
 		"kubelet stopped":  {proxying{stopped, nil}, "false", false},
-		"server not asked": {proxying{healthy(), pool.ErrNotConnected}, "true", false},
+		"server not asked": {proxying{healthy(), hostconn.ErrNotConnected}, "true", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()

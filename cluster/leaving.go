@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 )
 

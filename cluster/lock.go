@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/internal/system/userdir"
 	"github.com/muster-project/muster/inventory"
 )
 

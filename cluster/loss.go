@@ -6,12 +6,12 @@ import (
 	"context"
 	"slices"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func loss(kind plan.LossKind, what string, hosts ...string) []plan.Loss {

@@ -11,20 +11,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/poolplan"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
 )
 
 // State is what the hosts and the API server of a cluster returned to Observe.
@@ -215,9 +215,9 @@ func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hos
 func noFacts(err error) error {
 	var errs []error
 	for _, e := range errtree.Flatten(err) {
-		var failed *pool.HostError
+		var failed *hostconn.HostError
 		if errors.As(e, &failed) && !Unreachable(e) {
-			e = &pool.HostError{Host: failed.Host, Err: &NoFactsError{failed.Err}}
+			e = &hostconn.HostError{Host: failed.Host, Err: &NoFactsError{failed.Err}}
 		}
 		errs = append(errs, e)
 	}
@@ -236,7 +236,7 @@ func (s *State) leaveOut(inv inventory.Inventory, may func(inventory.Host, error
 	inv = inv.Indexed()
 	var others []error
 	for _, e := range errtree.Flatten(err) {
-		var failed *pool.HostError
+		var failed *hostconn.HostError
 		if errors.As(e, &failed) {
 			if h, ok := inv.Host(failed.Host); ok && may(h, failed.Err) {
 				s.LeftOut[failed.Host] = failed.Err
@@ -261,7 +261,7 @@ func (s State) Unreachable(hosts ...string) error {
 	var errs []error
 	for _, name := range hosts {
 		if s.isLeftOut(name) {
-			errs = append(errs, &pool.HostError{Host: name, Err: s.LeftOut[name]})
+			errs = append(errs, &hostconn.HostError{Host: name, Err: s.LeftOut[name]})
 		}
 	}
 	return errors.Join(errs...)

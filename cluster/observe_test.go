@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -51,7 +51,7 @@ func failures(names []string, by map[string]error) error {
 	var errs []error
 	for _, name := range names {
 		if by[name] != nil {
-			errs = append(errs, &pool.HostError{Host: name, Err: by[name]})
+			errs = append(errs, &hostconn.HostError{Host: name, Err: by[name]})
 		}
 	}
 	return errors.Join(errs...)

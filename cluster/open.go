@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -154,8 +154,8 @@ func (c *Cluster) openBundle(need Need) (err error) {
 // use replaces the pool by one for the inventory and a bundle, which may be nil.
 func (c *Cluster) use(b *bundle.Bundle, note string) {
 	_ = c.closePool() // its work is over
-	old, o := cmp.Or(c.Pool, new(pool.Pool)), c.Options
-	c.Pool = &pool.Pool{
+	old, o := cmp.Or(c.Pool, new(hostconn.Pool)), c.Options
+	c.Pool = &hostconn.Pool{
 		Inventory: c.Inventory, Bundle: b, Locked: !o.DryRun, Guest: o.Guest, SSH: o.SSH, AtOnce: o.AtOnce,
 		SilenceTimeout: old.SilenceTimeout, PeerTimeout: old.PeerTimeout,
 	}

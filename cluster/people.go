@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/templates"
 )
 

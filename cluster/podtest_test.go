@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/inventory"
 )
 

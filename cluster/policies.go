@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/plan"

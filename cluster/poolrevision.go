@@ -8,8 +8,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/muster-project/muster/cluster/internal/poolplan"
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
 )
@@ -63,7 +63,7 @@ func (s State) withRevision(c phases.Cluster, p plan.Plan) (plan.Plan, error) {
 	var hosts []string
 	for _, h := range c.ControlPlanes() {
 		installs := slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.ID() == id(h, poolplan.Phase, "") })
-		if installs || c.Installed(h, pools.Unit) {
+		if installs || c.Installed(h, workerpool.Unit) {
 			hosts = append(hosts, h.Name)
 		}
 	}

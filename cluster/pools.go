@@ -11,29 +11,29 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // PoolStatus is the size of a worker pool, with its members and its problems.
-type PoolStatus = pools.Status
+type PoolStatus = workerpool.Status
 
 // LoadMembers adds the current members of the pools to Inventory.Hosts. Workflows and Status call it themselves.
 // Members that cannot be read are left out, and so are those of paused pools, which may belong to another copy of the
 // cluster. Both then count as nodes that the inventory does not have.
 func (c *Cluster) LoadMembers(ctx context.Context) {
-	c.loadMembers(ctx, c.shell(), pools.Member.Settled)
+	c.loadMembers(ctx, c.shell(), workerpool.Member.Settled)
 }
 
 // shell returns a Runner that neither uploads muster-node nor locks a host.
 func (c *Cluster) shell() Runner { return struct{ Runner }{c.Pool} }
 
-func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(pools.Member) bool) {
+func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(workerpool.Member) bool) {
 	if len(c.Inventory.Pools) == 0 {
 		return
 	}
@@ -43,12 +43,12 @@ func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(pools.M
 		records, _ = query.CopiedPools(ctx, c.ControlPlanes(), c.shell()) // a new cluster has neither
 	}
 	if records.Paused != "" {
-		records = pools.Records{}
+		records = workerpool.Records{}
 	}
 	c.setMembers(records, chosen)
 }
 
-func (c *Cluster) setMembers(records pools.Records, chosen func(pools.Member) bool) {
+func (c *Cluster) setMembers(records workerpool.Records, chosen func(workerpool.Member) bool) {
 	inv, err := records.Extend(c.Inventory, chosen)
 	if err != nil {
 		c.warn("left out: " + err.Error())
@@ -72,7 +72,7 @@ func (c *Cluster) holdPools(ctx context.Context) {
 			r = query.ReadOnly{Pool: c.Pool}
 		}
 	}
-	c.loadMembers(ctx, r, pools.Member.Serves)
+	c.loadMembers(ctx, r, workerpool.Member.Serves)
 }
 
 // ScaleOptions are the options of Scale.
@@ -111,7 +111,7 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"patch", "--namespace=" + kube.System, "configmap", pools.ConfigMap, "--type=merge", "--output=json", "--patch=" + string(patch)}
+	args := []string{"patch", "--namespace=" + kube.System, "configmap", workerpool.ConfigMap, "--type=merge", "--output=json", "--patch=" + string(patch)}
 	if o.DryRun {
 		args = append(args, "--dry-run=server")
 	}
@@ -119,7 +119,7 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if err != nil {
 		return nil, fmt.Errorf("write the records of the pools: %w", err)
 	}
-	records, err = pools.Decode(written)
+	records, err = workerpool.Decode(written)
 	return records.Status(c.Inventory), err
 }
 
@@ -143,7 +143,7 @@ func (o ScaleOptions) validate(inv inventory.Inventory) error {
 }
 
 // scaleEntries returns the entries of the ConfigMap that have to be written.
-func (c *Cluster) scaleEntries(ctx context.Context, records pools.Records, o ScaleOptions) (map[string]string, error) {
+func (c *Cluster) scaleEntries(ctx context.Context, records workerpool.Records, o ScaleOptions) (map[string]string, error) {
 	if records.Version == "" {
 		return nil, errors.New("the cluster has no pools yet: run `muster apply` first")
 	}
@@ -152,12 +152,12 @@ func (c *Cluster) scaleEntries(ctx context.Context, records pools.Records, o Sca
 		if records.Pools[name].External {
 			return nil, fmt.Errorf("pool %s joins all machines that its driver lists: change their number with the program that creates them", name)
 		}
-		entries[pools.SizePrefix+name] = strconv.Itoa(size)
+		entries[workerpool.SizePrefix+name] = strconv.Itoa(size)
 	}
 	if !o.Resume || records.Paused == "" {
 		return entries, nil
 	}
-	entries[pools.PausedKey] = ""
+	entries[workerpool.PausedKey] = ""
 	var members []string
 	for _, p := range records.Status(c.Inventory) {
 		for _, m := range p.Members {
@@ -178,8 +178,8 @@ func (c *Cluster) scaleEntries(ctx context.Context, records pools.Records, o Sca
 // pausePools returns the step with which a restored cluster begins.
 func pausePools() step.Step {
 	return step.Entries{
-		As: phases.Cluster{}.AsAdmin(), Path: kube.SystemConfigMaps, Name: pools.ConfigMap,
-		Data: map[string]string{pools.PausedKey: "the cluster was restored from a backup"},
+		As: phases.Cluster{}.AsAdmin(), Path: kube.SystemConfigMaps, Name: workerpool.ConfigMap,
+		Data: map[string]string{workerpool.PausedKey: "the cluster was restored from a backup"},
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -5,10 +5,10 @@ package cluster
 import (
 	"context"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/cluster/internal/wording"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/inventory"
 )
 

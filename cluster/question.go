@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/wording"
+	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/plan"
 )
 

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/etcd/membership"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd/membership"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 )
 
 // members returns the members of etcd as they know each other. If none listed them, it
@@ -88,7 +88,7 @@ func (c *Cluster) joining(s State, members []etcd.Member, hosts []string) []memb
 	var all []membership.Host
 	for _, h := range c.withoutMember(members, hosts) {
 		if !s.isLeftOut(h.Name) {
-			url := "https://" + netip.AddrPortFrom(h.Address, services.EtcdPeerPort).String()
+			url := "https://" + netip.AddrPortFrom(h.Address, units.EtcdPeerPort).String()
 			all = append(all, membership.Host{Name: h.Name, PeerURL: url, Empty: true})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/etcd/membership"
+	"github.com/muster-project/muster/internal/daemon/etcd/membership"
 	"github.com/muster-project/muster/inventory"
 	phase "github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func (s *sim) changeFacts(host string, change func(*facts.Facts)) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -12,21 +12,21 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
 	backups "github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/upgrade"
 )
 
 // Restore begins the cluster of a backup: it stops the control plane on all hosts, and
@@ -300,10 +300,10 @@ func (g Restore) stop(inv inventory.Inventory, s State, member string) []plan.Ta
 			continue
 		}
 		t := plan.Task{Host: h.Name, Phase: "restore", Part: "stop"}
-		if slices.Contains(s.Facts[h.Name].Installed, pools.Unit) {
-			t.Steps = step.List{step.Stopped{Unit: pools.Unit}, step.Absent{Path: pools.CopyPath}}
+		if slices.Contains(s.Facts[h.Name].Installed, workerpool.Unit) {
+			t.Steps = step.List{step.Stopped{Unit: workerpool.Unit}, step.Absent{Path: workerpool.CopyPath}}
 		}
-		for _, service := range []services.Service{services.VIP(), services.APIServer(), services.Scheduler(), services.ControllerManager(), services.Events(), services.Etcd()} {
+		for _, service := range []units.Service{units.VIP(), units.APIServer(), units.Scheduler(), units.ControllerManager(), units.Events(), units.Etcd()} {
 			if slices.ContainsFunc(service.Roles, h.Has) && (service.Wanted == nil || service.Wanted(inv)) {
 				t.Steps = append(t.Steps, step.Stopped{Unit: service.Unit})
 			}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // restore is the goal for a backup of the sim's cluster. It has a file that whoever knows

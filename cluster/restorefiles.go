@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/inventory"
 	backups "github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/templates"

@@ -16,10 +16,10 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubeconfig"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

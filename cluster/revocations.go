@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // revocations returns the machines that have left the cluster, and the people, whose certificates

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 )
 

@@ -11,14 +11,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/upgrade"
 )
 
 // Reboot is whether Rolling reboots hosts.

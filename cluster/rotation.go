@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/templates"
 )
 

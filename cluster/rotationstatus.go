@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/agent/renewal"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
 )
 
 // RotationStatus is how far a replacement of the CAs is.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/daemon/renewal"
 )
 
 // What `muster certs status` shows follows from the certificates of all hosts: one letter for

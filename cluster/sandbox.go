@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/query"
 )
 
 // trySandboxes tests the sandbox of the services on those of the hosts that have answered, and adds the result to their facts.

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
-	"github.com/muster-project/muster/version"
 )
 
 // Forecast is what `muster apply` would do.

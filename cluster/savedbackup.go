@@ -14,12 +14,12 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/etcd/membership"
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/daemon/etcd/membership"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 )
 
 // SavedBackup is a backup in a file of this computer.
@@ -37,7 +37,7 @@ func (c *Cluster) SaveBackup(ctx context.Context, b Backup, dir string, keys []a
 		return SavedBackup{}, fmt.Errorf("%s lists a backup with the invalid name %q: use another backup", b.On, b.Backup.Name)
 	}
 	saved := SavedBackup{Backup: b, Path: filepath.Join(dir, b.Backup.Name)}
-	if err := c.downloadFromAny(ctx, b, saved.Path); errtree.Has[*pool.HostError](err) {
+	if err := c.downloadFromAny(ctx, b, saved.Path); errtree.Has[*hostconn.HostError](err) {
 		return SavedBackup{}, err
 	} else if err != nil {
 		return SavedBackup{}, fmt.Errorf("download %s: %w", b.Backup.Name, err)
@@ -95,7 +95,7 @@ func (c *Cluster) downloadFromAny(ctx context.Context, b Backup, path string) er
 	var errs []error
 	for _, place := range b.Places() {
 		err := c.downloadTo(ctx, place, path)
-		if !errtree.Has[*pool.HostError](err) {
+		if !errtree.Has[*hostconn.HostError](err) {
 			return err
 		}
 		errs = append(errs, err)
@@ -117,7 +117,7 @@ func (c *Cluster) SaveBackups(ctx context.Context, s State, dir string, keys []a
 	for _, b := range slices.DeleteFunc(all, func(b Backup) bool { return !b.Restorable }) { // first: a new one displaces the oldest
 		one, err := c.SaveBackup(ctx, b, dir, nil)
 		failed = errors.Join(failed, err)
-		if err != nil && !errtree.Has[*pool.HostError](err) { // this computer cannot store the others either
+		if err != nil && !errtree.Has[*hostconn.HostError](err) { // this computer cannot store the others either
 			return saved, failed
 		}
 		if err == nil {

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/secrets"
 	"github.com/muster-project/muster/plan"

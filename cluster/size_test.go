@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/backup/standby"
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"

@@ -16,14 +16,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -119,7 +119,7 @@ func certificates(end time.Time, errors ...string) []byte {
 
 func (h *hosts) StartPod(_ context.Context, host string, _ connectivity.Reservation) (diagnose.Pod, error) {
 	if host == h.other {
-		return diagnose.Pod{}, fmt.Errorf("install muster-node: %w", pool.ErrOtherRelease)
+		return diagnose.Pod{}, fmt.Errorf("install muster-node: %w", hostconn.ErrOtherRelease)
 	}
 	if f := h.pods[host]; f != nil {
 		return diagnose.Pod{Finding: f}, nil

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/balancer"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -101,7 +101,7 @@ func (c *Cluster) refuseSecondCluster(ctx context.Context, s State, a *backup.Ar
 	var tried sync.WaitGroup
 	for i, h := range hosts {
 		tried.Go(func() {
-			if !s.stops(c.Inventory, h.Address) && isServer(ctx, link.DialContext, netip.AddrPortFrom(h.Address, services.APIPort).String(), ca) {
+			if !s.stops(c.Inventory, h.Address) && isServer(ctx, link.DialContext, netip.AddrPortFrom(h.Address, units.APIPort).String(), ca) {
 				serving[i] = h.Address.String()
 			}
 		})

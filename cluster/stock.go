@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 )
 

@@ -13,14 +13,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/support"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health/support"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/version"
 )
 
 const (
@@ -178,7 +178,7 @@ func podLogs(origins *support.Origins, node string) []hostFile {
 type hostFile struct{ name, about, script string }
 
 func hostFiles(inv inventory.Inventory, h inventory.Host) []hostFile {
-	units := services.Units(services.On(inv, h))
+	units := units.Units(units.On(inv, h))
 	return []hostFile{
 		{"system.txt", "system, memory, disks, processes and units", commands("date -u", "uname -a", "cat /etc/os-release", "uptime", "free -m", "df -h", "df -i",
 			"systemctl --failed --no-pager", "systemctl status --no-pager --lines=0 "+strings.Join(units, " "), "ps -eo pid,user,rss,pcpu,etime,comm --sort=-rss")},

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 )

@@ -10,14 +10,14 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/muster-project/muster/cluster/internal/wording"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/wording"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/pool"
 )
 
 // Undo restores what the last run has changed, together with the runs directly before it that have not succeeded
@@ -97,7 +97,7 @@ func (Undo) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
 	s.LeftOut = maps.Clone(s.LeftOut)
-	maps.DeleteFunc(s.LeftOut, func(_ string, err error) bool { return errors.Is(err, pool.ErrNotInstalled) }) // no run has changed them
+	maps.DeleteFunc(s.LeftOut, func(_ string, err error) bool { return errors.Is(err, hostconn.ErrNotInstalled) }) // no run has changed them
 	servers := names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return !serves(h) }))
 	if err := cmp.Or(s.own(c.Inventory, c.Names()), s.Unreachable(servers...)); err != nil { // they know of all runs, and have to stay alike
 		return plan.Plan{}, err

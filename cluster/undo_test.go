@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestWhichRunsAreUndone(t *testing.T) {

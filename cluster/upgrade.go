@@ -11,15 +11,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube/apiuse"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/upgrade"
-	"github.com/muster-project/muster/upgrade/apiuse"
+	"github.com/muster-project/muster/phases/upgrade"
 )
 
 // running returns the programs of reachable hosts whose versions an upgrade changes.

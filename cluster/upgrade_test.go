@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube/apiuse"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/upgrade/apiuse"
 )
 
 // upgradable returns a running cluster with a version of Kubernetes whose API server has the

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Each command that changes who is in the cluster, for clusters of all sizes and any

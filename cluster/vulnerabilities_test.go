@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/goprogram"
-	"github.com/muster-project/muster/internal/vulnerability/vulnerabilitytest"
+	"github.com/muster-project/muster/internal/goprogram/vulnerability/vulnerabilitytest"
 	"github.com/muster-project/muster/remote"
 )
 

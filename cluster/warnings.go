@@ -13,15 +13,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/diagnose/objects"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Warnings returns the findings of preflight that do not keep the named hosts from being installed.

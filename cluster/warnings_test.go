@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestEventsOfNodesWhileAStepWaits(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/query"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/upgrade"
 )
 
 // Result is how far a workflow has got.

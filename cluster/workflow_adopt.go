@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
 )
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/plan"

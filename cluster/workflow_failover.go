@@ -17,12 +17,12 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
 )
 
 // FailoverOptions are the options of Failover and Switchover.

@@ -7,11 +7,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/cluster/internal/wording"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/health/wording"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
@@ -133,6 +133,6 @@ func (c *Cluster) noteApplied(a *Applied) {
 
 func (c *Cluster) warnUnlisted(s State) {
 	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
-		c.warn(cmp.Or(pools.LeftOutWarning(c.Inventory, name), wording.UnlistedWarning(name)))
+		c.warn(cmp.Or(workerpool.LeftOutWarning(c.Inventory, name), wording.UnlistedWarning(name)))
 	}
 }

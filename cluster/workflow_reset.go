@@ -12,12 +12,12 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/cluster/internal/query"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/userdir"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/system/userdir"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
 )
 
 // ResetOptions are the options of Reset.
@@ -90,7 +90,7 @@ func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (s
 func notReset(s State) error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(s.LeftOut)) {
-		errs = append(errs, &pool.HostError{Host: name, Err: fmt.Errorf("%w; it was NOT reset: run the same command again once it can be reached", s.LeftOut[name])})
+		errs = append(errs, &hostconn.HostError{Host: name, Err: fmt.Errorf("%w; it was NOT reset: run the same command again once it can be reached", s.LeftOut[name])})
 	}
 	return errors.Join(errs...)
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
 )
@@ -99,7 +99,7 @@ func (c *Cluster) restoreForDrill(ctx context.Context, a *backup.Archive, former
 // planRestore plans the beginning of the cluster on one or two hosts. former is the inventory of the backup's cluster.
 func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (r Result, err error) {
 	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore, hasPools: len(former.Pools) > 0}
-	c.setMembers(pools.Records{}, pools.Member.Serves) // the restored pools are paused
+	c.setMembers(workerpool.Records{}, workerpool.Member.Serves) // the restored pools are paused
 	g.EncryptionKeys, err = encryptionKeys(a)
 	if err := cmp.Or(err, ValidateChecks(ignore), c.Validate(g)); err != nil {
 		return r, err

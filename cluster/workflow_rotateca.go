@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/phases/addons"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 )

@@ -6,21 +6,23 @@ import (
 	"context"
 	"errors"
 
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/pool"
 )
 
 // Undo restores what the last run has changed, after a question. Before that it calls preview, unless it is nil, with the runs
 // and the steps. The report has no tasks if nothing is left to undo.
 func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Report)) (r Result, err error) {
-	c.start(ctx, func(h inventory.Host, err error) bool { return Absent(h, err) || errors.Is(err, pool.ErrNotInstalled) })
+	c.start(ctx, func(h inventory.Host, err error) bool {
+		return Absent(h, err) || errors.Is(err, hostconn.ErrNotInstalled)
+	})
 	defer func(guest bool) { c.Pool.Guest = guest }(c.Pool.Guest)
 	c.Pool.Guest = true // another muster-node would be a change of its own
 	s, err := c.observeFor(ctx, Undo{})
-	if errors.Is(err, pool.ErrOtherRelease) {
+	if errors.Is(err, hostconn.ErrOtherRelease) {
 		err = errors.Join(err, errors.New("an undo needs the bundle that the hosts have: name it with --bundle. If that bundle is from an earlier muster, run `muster plan` first, which replaces only muster-node"))
 	}
 	if err == nil {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/muster-project/muster/internal/cmdline"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 func TestWayBackNamesTheBackup(t *testing.T) {

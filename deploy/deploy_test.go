@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/deploy"
-	"github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/version"
 )
 
 // read decodes every document with the consumer's own types.

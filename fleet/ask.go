@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/internal/hostconn"
 )
 
 // Fleet is clusters that are queried or changed together.
@@ -36,7 +36,7 @@ const (
 func (f Fleet) with(c Cluster, a Activity, do func(*cluster.Cluster) error) error {
 	o := f.Options
 	o.DryRun, o.Guest = o.DryRun || a != Changing, o.Guest || a == Testing
-	o.AtOnce = max(cmp.Or(o.AtOnce, pool.DefaultAtOnce)/max(f.AtOnce, 1), 1) // the limit is for all clusters
+	o.AtOnce = max(cmp.Or(o.AtOnce, hostconn.DefaultAtOnce)/max(f.AtOnce, 1), 1) // the limit is for all clusters
 	if logf := o.SSH.Logf; logf != nil {
 		o.SSH.Logf = func(format string, args ...any) { logf("%s: %s", c.Name, fmt.Sprintf(format, args...)) }
 	}

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 	"github.com/muster-project/muster/inventory"
 )
 

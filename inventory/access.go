@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/pemcerts"
-	"github.com/muster-project/muster/internal/yamlerror"
+	"github.com/muster-project/muster/internal/pki/pemcerts"
+	"github.com/muster-project/muster/internal/text/yamlerror"
 )
 
 // OIDC is an OpenID Connect provider, through which people log in. Without one Issuer

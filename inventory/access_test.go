@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 )
 
 const policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n- level: Request\n"

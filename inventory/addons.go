@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // Addon is an add-on that the cluster has.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/credentials/secret"
 )
 
 // CA is a certificate authority of the operator's, which the cluster uses instead of creating its own.

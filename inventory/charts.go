@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/yamlerror"
+	"github.com/muster-project/muster/internal/text/yamlerror"
 )
 
 // Chart is a release of Helm. It has one of Archive and Chart.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // Values of Network.Proxy.

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 )
 
 // SetAddon returns the text of an inventory file in dir with an add-on switched on or off. All other lines stay as they

@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
-	"github.com/muster-project/muster/internal/nearest"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // label reads an RFC 1123 label.

@@ -5,7 +5,7 @@ package inventory
 import (
 	"slices"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 )
 
 // HasIngress reports whether pods of the add-on ingress run on a host: on the nodes that its option

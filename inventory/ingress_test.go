@@ -5,7 +5,7 @@ package inventory_test
 import (
 	"testing"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/inventoryfile/schema"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/inventory/schema"
 )
 
 // The table in package schema has exactly the keys that Parse reads.
@@ -33,13 +33,13 @@ func TestKeysAreInTheTable(t *testing.T) {
 			})
 			slices.Sort(names)
 			if slices.Sort(known); !slices.Equal(names, known) {
-				t.Errorf("%s: section %q of inventory/schema/keys.go has %v, and the file may have %v", path, section, names, known)
+				t.Errorf("%s: section %q of internal/inventoryfile/schema/keys.go has %v, and the file may have %v", path, section, names, known)
 			}
 		}
 	}
 	for section := range all {
 		if !seen[section] && section != "none" {
-			t.Errorf("no file in testdata has section %q of inventory/schema/keys.go", section)
+			t.Errorf("no file in testdata has section %q of internal/inventoryfile/schema/keys.go", section)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/muster-project/muster/internal/sops"
-	"github.com/muster-project/muster/internal/textfile"
-	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/text/textfile"
 )
 
 // manifests reads a list of files and directories. A directory is one attachment; see textfile.Join.

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // labels reads labels, without any of the reserved ones.

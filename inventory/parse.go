@@ -16,9 +16,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/yamlerror"
-	"github.com/muster-project/muster/internal/yamlmerge"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/text/yamlerror"
+	"github.com/muster-project/muster/internal/text/yamlmerge"
 )
 
 // APIVersion is the version of the file's format.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 )
 
 func TestFilesAsPeopleHaveThem(t *testing.T) {

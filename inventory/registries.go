@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
-	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/credentials/secret"
 )
 
 // ClusterRegistry is the name that the registry of the add-on "registry" has in images.

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/kubernetes/fields"
+	"github.com/muster-project/muster/internal/kube/fields"
 )
 
 // Settings are the choices of the file that muster passes on to hosts, to the programs of

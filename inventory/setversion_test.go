@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 func TestSetKubernetes(t *testing.T) {

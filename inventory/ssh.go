@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // maxHops bounds a chain of bastions. It also ends the walk through an anchored

@@ -8,10 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -17,15 +17,15 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -209,11 +209,11 @@ func AnyServer() string { return "https://" + templates.LocalAPIAddress().String
 // OwnServer returns the URL of the API server on the same control plane. The controller
 // manager and the scheduler use no other, which may have another version during an
 // upgrade.
-func OwnServer() string { return "https://" + netip.AddrPortFrom(loopback, services.APIPort).String() }
+func OwnServer() string { return "https://" + netip.AddrPortFrom(loopback, units.APIPort).String() }
 
 // Start returns the steps that run a service of a node. It is restarted if the node has to
 // be registered again.
-func (c Cluster) Start(h inventory.Host, s services.Service) step.List {
+func (c Cluster) Start(h inventory.Host, s units.Service) step.List {
 	if !slices.Contains(c.Unregistered, h.Name) {
 		return step.List{s.Step()}
 	}
@@ -221,7 +221,7 @@ func (c Cluster) Start(h inventory.Host, s services.Service) step.List {
 }
 
 // ServiceIP returns the nth address of each service CIDR, in their order, for Services
-// with a fixed address: 1 is kubernetes, 10 is kube-dns; package addons/catalogue has others.
+// with a fixed address: 1 is kubernetes, 10 is kube-dns; package internal/catalogue has others.
 func (c Cluster) ServiceIP(n int) ([]netip.Addr, error) {
 	var all []netip.Addr
 	for _, cidr := range c.Network.Services {

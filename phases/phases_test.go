@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/phasestest"
 )
 
 func TestPrograms(t *testing.T) {

@@ -5,8 +5,8 @@ package phases
 import (
 	"slices"
 
-	"github.com/muster-project/muster/kubernetes/objects"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // Admit appends the step with which the pods of an object of the inventory pass Pod Security, if they need one

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // Rotation is what a plan makes of CAs while the cluster has two of each. Without CAs there

@@ -7,7 +7,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
 

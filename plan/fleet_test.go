@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // fleet is hosts in memory. It knows tasks by the path of their first step,

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func laneHosts(n int, zones ...string) []plan.LaneHost {

@@ -18,8 +18,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // ID names a task: host/phase or host/phase/part.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // Report is the result of a run.

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 
 	"github.com/muster-project/muster/plan"
 )

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // services is hosts in memory that run units. It remembers what each unit was

@@ -6,7 +6,7 @@
 set -euo pipefail
 dist=$(realpath -m "$1")
 cd "$(dirname "$0")/.."
-version=${VERSION:-$(sed -n 's/^var Version = "\(.*\)"$/\1/p' version/version.go)}
+version=${VERSION:-$(sed -n 's/^var Version = "\(.*\)"$/\1/p' internal/version/version.go)}
 key=${RELEASE_KEY:-$HOME/.config/muster/release-key}
 
 if [ "$(uname -sm)" != "Linux x86_64" ]; then
@@ -32,14 +32,14 @@ rm -f "$dist"/muster-* "$dist"/SHA256SUMS*
 work=$(mktemp -d "$dist/.bundles-XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
-# The environment and the flags are those with which bundle/build builds the other programs:
+# The environment and the flags are those with which internal/bundle/build builds the other programs:
 # the result depends on the sources and on the version of Go only.
 export GOFLAGS=-mod=readonly GOWORK=off GOEXPERIMENT= GOAMD64=v1 GOARM64=v8.0 GODEBUG= GOFIPS140=off
 programs=()
 for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
   program=$dist/muster-$platform
   CGO_ENABLED=0 GOOS=${platform%-*} GOARCH=${platform#*-} ${GO:-go} build -trimpath -buildvcs=false \
-    -ldflags "-s -w -buildid= -X github.com/muster-project/muster/version.Version=$version" -o "$program" ./cmd/muster
+    -ldflags "-s -w -buildid= -X github.com/muster-project/muster/internal/version.Version=$version" -o "$program" ./cmd/muster
   programs+=("$program")
 done
 release/package.sh "$dist" "$version"

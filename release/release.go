@@ -17,7 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/muster-project/muster/internal/sshsignature"
+	"github.com/muster-project/muster/internal/credentials/sshsignature"
 )
 
 const (

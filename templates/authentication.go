@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // Authentication is the API server's AuthenticationConfiguration. It allows anonymous

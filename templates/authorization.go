@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // Files of the API server's authorization (--authorization-config). It reloads

@@ -5,7 +5,7 @@ package templates
 import (
 	"net/netip"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // BalancerService is the unit of `muster-node balance`.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 )
 
 // APIServerUnit is kube-apiserver.service.

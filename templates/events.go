@@ -5,7 +5,7 @@ package templates
 import (
 	"net/netip"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // The etcd for Events.

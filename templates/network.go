@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // FlanneldUnit is flanneld.service.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 )
 
 // Timeouts for the shutdown of a host.
@@ -20,7 +20,7 @@ const (
 	ShutdownGracePeriod             = 30 * time.Second
 	ShutdownGracePeriodCriticalPods = 10 * time.Second
 	// ShutdownDelay is how long a host waits before it stops services. In that time pods
-	// are removed from the endpoints of their Services, and end (package agent/shutdown).
+	// are removed from the endpoints of their Services, and end (package internal/daemon/shutdown).
 	ShutdownDelay = ShutdownGracePeriod + 10*time.Second
 )
 

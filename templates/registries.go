@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/credentials/secret"
 )
 
 // RegistryHeader begins every file of RegistryHosts. muster deletes no other file beside them.

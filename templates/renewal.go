@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // Units that renew certificates.

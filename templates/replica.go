@@ -2,7 +2,7 @@
 
 package templates
 
-// Units and files of the replicas of backups; see package backup/replica.
+// Units and files of the replicas of backups; see package internal/backupcopy/replica.
 const (
 	ReplicaService    = "muster-backup-replica.service"
 	ReplicaTimer      = "muster-backup-replica.timer"

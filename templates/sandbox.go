@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // SandboxProperties returns the sandbox of muster's services as NAME=VALUE, for the flag --property of systemd-run.

@@ -16,7 +16,7 @@ const (
 )
 
 // StandbyUnit is muster-standby.service, which fetches the newest backup of the cluster.
-// Package backup/standby renders its configuration.
+// Package internal/backupcopy/standby renders its configuration.
 type StandbyUnit struct{}
 
 // Render returns the unit file.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -21,7 +21,7 @@ jobs:
     - uses: actions/checkout@v4
       with: {persist-credentials: false}
     - name: Compare the tag with the source
-      run: grep -Fx "var Version = \"${GITHUB_REF_NAME#v}\"" version/version.go
+      run: grep -Fx "var Version = \"${GITHUB_REF_NAME#v}\"" internal/version/version.go
     - name: Prepare
       env:
         KEY: ${{ secrets.RELEASE_KEY }}

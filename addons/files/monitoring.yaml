@@ -371,7 +371,7 @@ spec:
         - --cluster.listen-address=
         - --log.level=warn
 {{- with .Option "ca"}}
-        # Trusted beside Mozilla's CAs (bundle/modules/alertmanager/roots).
+        # Trusted beside Mozilla's CAs (internal/bundle/modules/alertmanager/roots).
         env:
         - name: MUSTER_CA
           value: {{. | quote}}

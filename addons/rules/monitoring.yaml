@@ -1,5 +1,5 @@
 # Rules of the add-on monitoring. `next` is the command to run on the operator's machine, and `runbook` shows what to do.
-# docs/monitoring.md has a table of the alerts, and bundle/modules/prometheus tests for each.
+# docs/monitoring.md has a table of the alerts, and internal/bundle/modules/prometheus tests for each.
 groups:
 - name: monitoring
   rules:

@@ -34,7 +34,7 @@
 //
 //	muster-etcd events               run a server for them, and relay to the one that is in use (systemd)
 //
-// On the control planes of a second site it keeps copies of them (package backup/standby):
+// On the control planes of a second site it keeps copies of them (package internal/backupcopy/standby):
 //
 //	muster-etcd standby fetch        fetch the newest backup, if it is not here
 //	muster-etcd standby status       list the copies, and what is wrong

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/muster-project/muster/etcd/daemon"
+	"github.com/muster-project/muster/internal/daemon/etcd/daemon"
 )
 
 func main() { os.Exit(daemon.Main()) }

@@ -8,7 +8,7 @@ package main
 import (
 	"os"
 
-	"github.com/muster-project/muster/proxier/daemon"
+	"github.com/muster-project/muster/internal/daemon/proxier/daemon"
 )
 
 func main() { os.Exit(daemon.Main()) }

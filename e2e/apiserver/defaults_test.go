@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/step"
 )
 
 const standardOf = `{.metadata.labels.pod-security\.kubernetes\.io/enforce}`

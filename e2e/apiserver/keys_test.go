@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // trust gives the host the certificate of one of its fake CAs, and returns its path.

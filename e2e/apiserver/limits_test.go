@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/kubelet"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Limits in bytes: of the data of a ConfigMap, and of a request to etcd.

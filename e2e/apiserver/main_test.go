@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/apiservertest"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/steptest"
+	"github.com/muster-project/muster/internal/testutil/apiservertest"
 )
 
 var server apiservertest.Server

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/kubernetes/objects"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // manifests returns a step for each object of a file.

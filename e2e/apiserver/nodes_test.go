@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 )
 
 const ready = `{conditions: [{type: Ready, status: "True"}]}`

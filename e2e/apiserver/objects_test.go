@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 )
 
 const configMaps = "/api/v1/namespaces/default/configmaps"

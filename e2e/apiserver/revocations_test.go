@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func departed(i int) string { return fmt.Sprintf("worker-%05d.rack-7.example.org", i) }

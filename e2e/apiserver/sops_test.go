@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // fakeSops decrypts every value to the same text.

@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host/local"
-	"github.com/muster-project/muster/internal/sops"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/addons"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

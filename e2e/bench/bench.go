@@ -13,9 +13,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // The machines of a lab, all up from the start.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/lab"
 )
 
 const (

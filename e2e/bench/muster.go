@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // musterRun installs one control plane, then has a worker join.

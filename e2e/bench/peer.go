@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/kubeadm"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // peerRun prepares both machines, then has kubeadm do the same as musterRun.

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/lab"
 	"github.com/muster-project/muster/templates"
 )
 

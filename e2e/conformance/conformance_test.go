@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 func readTestdata(t *testing.T, name string) []byte {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 // place is what was tested, and where.

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 // architecture of the lab's machines is that of this computer.
@@ -54,8 +54,8 @@ func imagePrograms() []goProgram {
 		{"nnp", suiteModule, images + "nonewprivs"},
 		{"regression-issue-74839", suiteModule, images + "regression-issue-74839"},
 		{"sample-apiserver", suiteModule, "k8s.io/sample-apiserver"},
-		{"coredns", "bundle/modules/coredns", "."},
-		{"etcd", "bundle/modules/etcd", "go.etcd.io/etcd/server/v3"},
+		{"coredns", "internal/bundle/modules/coredns", "."},
+		{"etcd", "internal/bundle/modules/etcd", "go.etcd.io/etcd/server/v3"},
 	}
 }
 

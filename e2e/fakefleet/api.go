@@ -14,12 +14,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

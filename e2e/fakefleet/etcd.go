@@ -9,14 +9,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/etcd/membership"
-	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd/membership"
+	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 
 // member is a member of etcd, as the cluster knows it. The model is that of muster-etcd (package
-// etcd/member): a new member adds itself as a learner, one at a time, and is promoted when it is in sync.
+// internal/daemon/etcd/member): a new member adds itself as a learner, one at a time, and is promoted when it is in sync.
 type member struct {
 	on               *Machine
 	learner, started bool

@@ -46,10 +46,10 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
+	"github.com/muster-project/muster/internal/credentials/sshkey"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/sshkey"
-	"github.com/muster-project/muster/plan/step/steptest"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/step/steptest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // Options describe the machines of a fleet.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -21,7 +21,7 @@ const Poison = "poison"
 func (p *process) examine() diagnose.Examination {
 	probes := diagnose.Probes{}
 	_ = p.locked(func() error { // a process that was killed sends no answer
-		for _, s := range services.All() {
+		for _, s := range units.All() {
 			switch {
 			case !p.exists(templates.UnitDir + "/" + s.Unit):
 			case !p.active(s.Unit):
@@ -42,7 +42,7 @@ func (p *process) examine() diagnose.Examination {
 
 func (m *Machine) poisoned(unit string) bool {
 	files := []string{templates.UnitDir + "/" + unit}
-	for _, s := range services.All() {
+	for _, s := range units.All() {
 		if s.Unit == unit {
 			files = append(files, s.Inputs...)
 		}

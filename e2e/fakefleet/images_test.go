@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/internal/imagearchive/archivetest"
+	"github.com/muster-project/muster/internal/image/imagearchive/archivetest"
 )
 
 func TestArchivesOfImages(t *testing.T) {

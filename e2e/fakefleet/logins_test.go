@@ -14,8 +14,8 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/pool"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -114,7 +114,7 @@ func TestAdministratorReplacesARevokedCertificate(t *testing.T) {
 	if err != nil || len(first) != 1 || merge(t.Context()) {
 		t.Fatalf("the first certificate is not listed, or not kept: %v, %v", first, err)
 	}
-	for _, name := range []string{first[0].ID, pool.Name(), pool.Name()} {
+	for _, name := range []string{first[0].ID, hostconn.Name(), hostconn.Name()} {
 		_, err := l.Revoke(t.Context(), []string{name})
 		l.must(err)
 		if !merge(t.Context()) || merge(t.Context()) {

@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/remote/sshtest"
 	"github.com/muster-project/muster/templates"
 )
 

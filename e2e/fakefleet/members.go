@@ -7,11 +7,11 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -27,10 +27,10 @@ func (m *Machine) followMark() {
 
 // startupTaint returns a further field for the spec with which a member registers.
 func (m *Machine) startupTaint() string {
-	if !strings.Contains(m.read(templates.KubeletConfigPath), pools.StartupTaint) {
+	if !strings.Contains(m.read(templates.KubeletConfigPath), workerpool.StartupTaint) {
 		return ""
 	}
-	return ", taints: [{key: " + pools.StartupTaint + ", effect: NoSchedule}]"
+	return ", taints: [{key: " + workerpool.StartupTaint + ", effect: NoSchedule}]"
 }
 
 // noteDeparture takes a member that is being reset out of its lane: it does not restart, and will not return.

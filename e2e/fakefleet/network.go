@@ -18,7 +18,7 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // listen starts the machine's SSH server.

@@ -19,15 +19,15 @@ import (
 
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -159,7 +159,7 @@ func (f *Fleet) Cluster(locked bool) (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool.Pool{Inventory: inv, Bundle: b, Locked: locked, SSH: ssh.Options{Dial: f.Dial}}
+	p := &hostconn.Pool{Inventory: inv, Bundle: b, Locked: locked, SSH: ssh.Options{Dial: f.Dial}}
 	return &cluster.Cluster{Inventory: inv, Source: source, Artifacts: b, Pool: p, LeaveOut: cluster.Absent, ManualBackups: true}, nil
 }
 

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -56,7 +56,7 @@ func (p *process) reach(ports []protocol.Port) []protocol.Reached {
 // Dial connects to the kubelet's port for its health. The other services of the model have no sockets.
 func (p *process) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	kubelet, err := p.State(ctx, templates.KubeletService)
-	if err != nil || !kubelet.Active || address != fmt.Sprint("127.0.0.1:", services.KubeletHealthPort) {
+	if err != nil || !kubelet.Active || address != fmt.Sprint("127.0.0.1:", units.KubeletHealthPort) {
 		return nil, refused(address)
 	}
 	client, server := net.Pipe()

@@ -13,13 +13,13 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/agent/peer"
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/peer"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
 

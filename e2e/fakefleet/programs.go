@@ -20,12 +20,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/imagearchive/archivetest"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/image/imagearchive/archivetest"
+	"github.com/muster-project/muster/internal/step/steptest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step/steptest"
-	"github.com/muster-project/muster/remote/sshtest"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/internal/catest"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/catest"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

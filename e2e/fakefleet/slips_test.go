@@ -13,13 +13,13 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -129,7 +129,7 @@ func TestOutdatedInventoryIsNoticed(t *testing.T) {
 
 	older()
 	want := []string{"copies of backups in /mnt/nas", "the API's name api.example.org", "up to 4 backups on each control plane, as 8 are kept instead of 12"}
-	if a := f.observe().Applied; !slices.Equal(a.TakesAway(), want) || !a.Outdated || a.Operator != pool.Name() {
+	if a := f.observe().Applied; !slices.Equal(a.TakesAway(), want) || !a.Outdated || a.Operator != hostconn.Name() {
 		t.Errorf("%+v, want %q", a, want)
 	}
 	for _, g := range []cluster.Converge{{}, {Hosts: []string{f.Machines[1].Name}}, {Phase: "backup"}} {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/plan/step/steptest"
+	"github.com/muster-project/muster/internal/step/steptest"
 )
 
 // Snapshot is a fleet at a moment, from which others can start; see Options.From.

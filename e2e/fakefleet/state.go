@@ -20,9 +20,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
 )
 
 // State is the files, kernel parameters, users and services of all machines, the members of etcd and the

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -38,8 +38,8 @@ func (m *Machine) active(name string) bool { return m.units[name] != nil && m.un
 func (m *Machine) inputs(name string) (hash, version string) {
 	sum := sha256.New()
 	sum.Write([]byte(m.read(templates.UnitDir + "/" + name)))
-	all := services.All()
-	if i := slices.IndexFunc(all, func(s services.Service) bool { return s.Unit == name }); i >= 0 {
+	all := units.All()
+	if i := slices.IndexFunc(all, func(s units.Service) bool { return s.Unit == name }); i >= 0 {
 		for _, file := range all[i].Inputs {
 			content := m.read(file)
 			sum.Write([]byte(content))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 // A program has the guards of the commands without asking for them.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 var (

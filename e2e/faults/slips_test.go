@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/encryption"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-const source = "../../proxier/kernel"
+const source = "../../internal/daemon/proxier/kernel"
 
 // TestProxierOnRealKernel builds the proxier's kernel tests here and runs them
 // there, each in namespaces that it makes itself.

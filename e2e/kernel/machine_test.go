@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/e2e/internal/evidence"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // machine boots a bare lab machine, cp-1, for as long as the test takes, and

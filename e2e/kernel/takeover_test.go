@@ -8,22 +8,22 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 // TestTakeoverFromKubeProxy builds kube-proxy, muster-proxier and the tests of
 // taking over from the one to the other, and of living beside firewalls, and
 // runs them on a lab machine. Each makes its own namespaces.
 //
-//verify:uses bundle/modules
+//verify:uses internal/bundle/modules
 func TestTakeoverFromKubeProxy(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // the machine's C library is not this computer's
 	dir := t.TempDir()
 	build(t, "build", "-o", filepath.Join(dir, "muster-proxier"), "../../cmd/muster-proxier")
-	build(t, "build", "-C", "../../bundle/modules/kubernetes-"+kubernetes.Newest().Minor(), "-o", filepath.Join(dir, "kube-proxy"),
+	build(t, "build", "-C", "../../internal/bundle/modules/kubernetes-"+kubernetes.Newest().Minor(), "-o", filepath.Join(dir, "kube-proxy"),
 		"-tags=grpcnotrace", "k8s.io/kubernetes/cmd/kube-proxy")
 	for _, name := range []string{"takeover", "neighbours"} {
-		suite(t, dir, "../../proxier/"+name)
+		suite(t, dir, "../../internal/daemon/proxier/"+name)
 	}
 	l := machine(t, "takeover-kernel", dir)
 	for _, name := range []string{"neighbours", "takeover"} {

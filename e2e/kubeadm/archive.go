@@ -8,8 +8,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // archive is a tar of files for a machine's root directory.

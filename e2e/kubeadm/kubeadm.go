@@ -8,8 +8,8 @@ import (
 	"embed"
 	"fmt"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // Units and settings as the packages of Kubernetes and containerd install them

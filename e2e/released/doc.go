@@ -4,7 +4,7 @@
 // Each directory in testdata has files that the commit of its name wrote, on a cluster in the lab whose keys were thrown
 // away. The state of the shim is from its TestUpgrade. They are never changed.
 //
-// A new release is added to Commits, and gets such samples, and one of its journal in agent/testdata/released. What its docs
+// A new release is added to Commits, and gets such samples, and one of its journal in internal/agent/testdata/released. What its docs
 // add goes into this package (Go examples and names, keys, metrics) and into cmd/internal/cli/testdata/released (commands,
 // output). The next commit raises version.Version.
 package released

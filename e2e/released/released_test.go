@@ -13,25 +13,25 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/agent/records"
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/encryption"
-	"github.com/muster-project/muster/etcd/member"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/pools/revision"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/agent/records"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/daemon/etcd/member"
+	"github.com/muster-project/muster/internal/daemon/shim/supervisor"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/version"
+	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/revision"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/plan/saved"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/shim/supervisor"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/version"
 )
 
 // samples are the files of one release.
@@ -176,7 +176,7 @@ func TestStoredFieldsHaveExplicitNames(t *testing.T) {
 	stored := []reflect.Type{
 		reflect.TypeFor[agent.Entry](), reflect.TypeFor[history.Run](), reflect.TypeFor[protocol.Trial](), reflect.TypeFor[step.Inverse](),
 		reflect.TypeFor[step.Obstacle](), reflect.TypeFor[supervisor.State](), reflect.TypeFor[saved.Plan](), reflect.TypeFor[backup.Entry](),
-		reflect.TypeFor[pools.Record](), reflect.TypeFor[revision.Revision](), reflect.TypeFor[revision.Secrets](),
+		reflect.TypeFor[workerpool.Record](), reflect.TypeFor[revision.Revision](), reflect.TypeFor[revision.Secrets](),
 	}
 	inverses := step.List{
 		step.File{}, step.Absent{}, step.Link{}, step.Directory{}, step.Sysctl{}, step.Unit{}, step.Together{},

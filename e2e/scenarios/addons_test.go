@@ -14,14 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestAddons uses each add-on as people do: it is switched on in a running cluster, and off again.
 //
-//verify:uses bundle/modules/traefik bundle/modules/local-path-provisioner bundle/modules/victoria-logs bundle/modules/metrics-server
-//verify:uses bundle/modules/distribution bundle/modules/prometheus bundle/modules/alertmanager bundle/modules/kube-state-metrics
-//verify:uses bundle/modules/node-exporter docs/addons.md
+//verify:uses internal/bundle/modules/traefik internal/bundle/modules/local-path-provisioner internal/bundle/modules/victoria-logs internal/bundle/modules/metrics-server
+//verify:uses internal/bundle/modules/distribution internal/bundle/modules/prometheus internal/bundle/modules/alertmanager internal/bundle/modules/kube-state-metrics
+//verify:uses internal/bundle/modules/node-exporter docs/addons.md
 func TestAddons(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-addons", Machines: lab.Standard(1, 1, 0, 2048)})
 	machines := []string{"cp-1", "w-1"}
@@ -180,7 +180,7 @@ func (u *user) addonsOff(t *testing.T) {
 
 // TestAddonLosesItsVolume replaces the machine with the volume of an add-on, which then starts with an empty one.
 //
-//verify:uses bundle/modules/local-path-provisioner bundle/modules/distribution
+//verify:uses internal/bundle/modules/local-path-provisioner internal/bundle/modules/distribution
 func TestAddonLosesItsVolume(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-volume", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "init")
@@ -198,7 +198,7 @@ func TestAddonLosesItsVolume(t *testing.T) {
 
 // TestAddonsInOperation takes a cluster with add-ons through what happens after its first day.
 //
-//verify:uses bundle/modules/local-path-provisioner bundle/modules/kube-network-policies bundle/modules/distribution
+//verify:uses internal/bundle/modules/local-path-provisioner internal/bundle/modules/kube-network-policies internal/bundle/modules/distribution
 func TestAddonsInOperation(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-operation", Machines: lab.Standard(1, 1, 0, 1536)})
 	u.muster(t, "addons", "enable", "local-path", "network-policies", "registry")
@@ -248,7 +248,7 @@ func (u *user) programsReplaced(t *testing.T) {
 	source := sourceOf(t, "HEAD")
 	for module := range workloads {
 		program := fmt.Appendf(nil, "package main\n\nfunc init() { println(%q) }\n", line)
-		if err := os.WriteFile(filepath.Join(source, "bundle", "modules", module, "later.go"), program, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(source, "internal", "bundle", "modules", module, "later.go"), program, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

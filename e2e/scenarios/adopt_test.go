@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestAdopt takes over a kubeadm cluster of a control plane and two workers while clients use it. One worker

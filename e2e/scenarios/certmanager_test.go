@@ -19,12 +19,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestCertManager has certificates issued by a CA in the cluster and by an ACME server, and served by the ingress.
 //
-//verify:uses bundle/modules/cert-manager bundle/modules/traefik
+//verify:uses internal/bundle/modules/cert-manager internal/bundle/modules/traefik
 func TestCertManager(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-certs", Machines: lab.Standard(1, 1, 0, 2048)})
 	u.muster(t, "addons", "enable", "cert-manager", "ingress")

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestChoices changes the lines that select the network between hosts, the service proxy and the

@@ -17,14 +17,14 @@ import (
 
 	"github.com/creack/pty"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestClients uses helm, k9s and crictl as docs/bundle.md describes. It has a bundle of its own,
 // so that the default one does not get them.
 //
-//verify:uses bundle/modules/helm bundle/modules/crictl bundle/modules/k9s
+//verify:uses internal/bundle/modules/helm internal/bundle/modules/crictl internal/bundle/modules/k9s
 func TestClients(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bundle")
 	t.Setenv("MUSTER_BUNDLE", dir)

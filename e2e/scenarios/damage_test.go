@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 )
 
 // damage is a fault of the campaign.
@@ -116,7 +116,7 @@ func unitDamages(u step.Unit) []damage {
 	for _, dir := range u.Leaves {
 		all = append(all, directoryDamages(dir)...)
 	}
-	for _, s := range services.All() {
+	for _, s := range units.All() {
 		for _, p := range s.Ports {
 			if s.Unit == u.Name && p.Wanted == nil {
 				all = append(all, blocked(p.Network, p.Number))

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // beforeDefaults is the last release that enforced neither NetworkPolicies nor Pod Security, and kept no deleted volumes.
@@ -28,7 +28,7 @@ const shop = `{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
 
 // TestSafeDefaults gives a cluster of the release before them the safe defaults, and then loses what they protect.
 //
-//verify:uses bundle/modules/kube-network-policies bundle/modules/local-path-provisioner
+//verify:uses internal/bundle/modules/kube-network-policies internal/bundle/modules/local-path-provisioner
 func TestSafeDefaults(t *testing.T) {
 	all := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-defaults", Machines: []lab.Machine{{Name: "cp-1", Roles: all, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})

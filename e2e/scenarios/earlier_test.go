@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/released"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestReleasedVersion has this muster change, undo, restore and reset what each release has installed and backed up.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 )
 
 // formerEtcd is a commit whose muster-etcd has the minor version of etcd before.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
-	"github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/version"
 )
 
 // withoutNftables moves the installed package into a repository in /srv/repository, which apt does not know yet.

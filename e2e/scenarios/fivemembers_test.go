@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestFiveMembers takes etcd from three members to five, of which two may fail at the same time,

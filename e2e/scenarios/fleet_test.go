@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestFleet installs, upgrades and changes three clusters of one machine each in waves. A fault in the second one keeps the third

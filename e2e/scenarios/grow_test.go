@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestGrowAndShrink takes a cluster from one control plane to three and back, replaces

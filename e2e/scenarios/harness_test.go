@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/internal/evidence"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // user is somebody with muster, kubectl, a lab and an inventory file.

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/internal/catest"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/pki/catest"
 )
 
 // company is what the inventory has from the start.
@@ -54,7 +54,7 @@ type integrations struct {
 
 // TestIntegrations installs other projects with their defaults. They survive apply, a reboot and an upgrade.
 //
-//verify:uses bundle/modules/helm bundle/modules/crictl bundle/modules/metrics-server
+//verify:uses internal/bundle/modules/helm internal/bundle/modules/crictl internal/bundle/modules/metrics-server
 func TestIntegrations(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bundle")
 	t.Setenv("MUSTER_BUNDLE", dir)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestInitKilled kills `muster init` 50 times with SIGKILL at random moments, and starts it again each time. Whenever an

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/kubeadm"
+	"github.com/muster-project/muster/internal/bundle"
 )
 
 // kubeadmCluster is one that kubeadm installs on three machines, the first of which is cp-1.

@@ -18,10 +18,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/lab"
 )
 
 // TestLife is the scenario of `make e2e`: what must never break, on one cluster of three systems.

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // balanced are addresses that no machine of a lab has.
@@ -26,7 +26,7 @@ const balanced = "10.77.0.200-10.77.0.210, 'fd77::200-fd77::210'"
 
 // TestLoadBalancer connects to a Service from outside of the cluster while its address moves.
 //
-//verify:uses bundle/modules/metallb
+//verify:uses internal/bundle/modules/metallb
 func TestLoadBalancer(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-balancer", DualStack: true, Machines: lab.Standard(1, 2, 0, 1536)})
 	machines := []string{"cp-1", "w-1", "w-2"}

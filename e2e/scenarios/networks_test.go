@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // otherNetwork is a cluster with Calico or Cilium, built from its module.
@@ -96,7 +96,7 @@ func TestCalico(t *testing.T) {
 //
 //verify:release
 //verify:cores 2
-//verify:uses bundle/modules/helm
+//verify:uses internal/bundle/modules/helm
 func TestCilium(t *testing.T) {
 	t.Setenv("MUSTER_BUNDLE", filepath.Join(t.TempDir(), "bundle"))
 	n := newOtherNetwork(t, "cilium", "w-2", lab.Machine{Name: "cp-1"}, lab.Machine{Name: "w-1", System: "emulated"}, lab.Machine{Name: "w-2", System: "emulated"})

@@ -22,8 +22,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/muster-project/muster/images"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/image"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestImageArchives installs one machine with an archive in the format of Docker, and one with a part of an index.
@@ -95,7 +95,7 @@ func savedIndex(t *testing.T, docker string) (archive, byDigest string) {
 	must(t, err)
 	f, err := os.Create(filepath.Join(t.TempDir(), "saved.tar"))
 	must(t, err)
-	must(t, images.Save(t.Context(), f, []string{tag.Name()}, []string{runtime.GOARCH}, func(string, []string) {}))
+	must(t, image.Save(t.Context(), f, []string{tag.Name()}, []string{runtime.GOARCH}, func(string, []string) {}))
 	must(t, f.Close())
 	return f.Name(), tag.Digest(digest.String()).Name()
 }

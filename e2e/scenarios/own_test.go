@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/lab"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
 )

@@ -23,16 +23,16 @@ import (
 
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/version"
 )
 
 // TestPackage installs the deb on a machine without Go. From there it runs the commands of the tutorial, with
 // the bundle from a mirror, and installs patch releases from a server that has the projects' addresses.
 //
-//verify:uses bundle/modules/traefik docs/tutorial.md release
+//verify:uses internal/bundle/modules/traefik docs/tutorial.md release
 func TestPackage(t *testing.T) {
 	const operator = "w-3"
 	u := newUser(t, lab.Spec{Name: "e2e-package", Machines: lab.Standard(1, 2, 1, 2048)})

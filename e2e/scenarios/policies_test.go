@@ -12,14 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 const friendsPolicy = `{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}], ports: [{port: 8080}]}]}`
 
 // TestNetworkPolicies has a server on w-1, and clients on both nodes.
 //
-//verify:uses bundle/modules/kube-network-policies
+//verify:uses internal/bundle/modules/kube-network-policies
 func TestNetworkPolicies(t *testing.T) {
 	// Pods of the sample, and so its image, are on both.
 	both := []string{"control-plane", "etcd", "worker"}

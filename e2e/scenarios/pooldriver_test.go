@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/workerpool"
 )
 
 // labDriverScript is the driver of a pool whose machines are the spares of the lab.
@@ -51,7 +51,7 @@ func (u *user) serveCloud(t *testing.T) *labCloud {
 		case "delete":
 			err = c.delete(t.Context(), name)
 		case "list":
-			err = json.NewEncoder(w).Encode(map[string][]pools.Machine{"machines": c.list()})
+			err = json.NewEncoder(w).Encode(map[string][]workerpool.Machine{"machines": c.list()})
 		}
 		if err != nil {
 			t.Logf("%s: %v", r.URL.Path, err)
@@ -103,12 +103,12 @@ func (c *labCloud) delete(ctx context.Context, name string) error {
 	return c.lab.Erase(ctx, m.Name)
 }
 
-func (c *labCloud) list() []pools.Machine {
+func (c *labCloud) list() []workerpool.Machine {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := []pools.Machine{}
+	all := []workerpool.Machine{}
 	for name, m := range c.used {
-		all = append(all, pools.Machine{Name: name, Addresses: []netip.Addr{m.Address}, HostKey: c.hostKeys[name]})
+		all = append(all, workerpool.Machine{Name: name, Addresses: []netip.Addr{m.Address}, HostKey: c.hostKeys[name]})
 	}
 	return all
 }

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
+	"github.com/muster-project/muster/internal/credentials/sshkey"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/pools/autoscalertest"
-	"github.com/muster-project/muster/internal/sshkey"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/autoscalertest"
 )
 
 // TestPools has a pool in a cluster with ufw grow from zero, lose a member together with its leader, take part in an
@@ -77,10 +77,10 @@ func (p pooled) await(t *testing.T, size int, gone ...string) (members []string)
 	t.Helper()
 	eventually(t, time.Minute, fmt.Sprint(size, " members"), func() error {
 		time.Sleep(2 * time.Second) // kubectl takes the machines' CPU time
-		records, err := pools.Decode([]byte(p.kubectl(t, "get", "--raw", pools.Path)))
+		records, err := workerpool.Decode([]byte(p.kubectl(t, "get", "--raw", workerpool.Path)))
 		must(t, err)
 		r := records.Pools["batch"]
-		if len(r.Members) != size || len(r.Where(func(m pools.Member) bool { return m.Phase == pools.Ready && !slices.Contains(gone, m.Name) })) != size {
+		if len(r.Members) != size || len(r.Where(func(m workerpool.Member) bool { return m.Phase == workerpool.Ready && !slices.Contains(gone, m.Name) })) != size {
 			return fmt.Errorf("%+v", r)
 		}
 		members = strings.Fields(p.kubectl(t, "get", "nodes", "-l", "muster/pool=batch", "-o", "jsonpath={.items[*].metadata.name} {.items[*].spec.taints[*].key}"))
@@ -110,7 +110,7 @@ func (p pooled) underLoad(t *testing.T, change func()) {
 // autoscaler connects to the Service with the Secret that a pod of cluster-autoscaler would mount.
 func (p pooled) autoscaler(t *testing.T) autoscalertest.Client {
 	var secret struct{ Data map[string][]byte }
-	must(t, json.Unmarshal([]byte(p.kubectl(t, "get", kubeSystem, "secret/"+pools.Autoscaler, "-o", "json")), &secret))
+	must(t, json.Unmarshal([]byte(p.kubectl(t, "get", kubeSystem, "secret/"+workerpool.Autoscaler, "-o", "json")), &secret))
 	ca := p.kubectl(t, "get", kubeSystem, "configmap/kube-root-ca.crt", "-o", `jsonpath={.data.ca\.crt}`)
 	service := p.kubectl(t, "get", kubeSystem, "service/muster-pools", "-o", "jsonpath={.spec.clusterIP}:{.spec.ports[0].port}")
 	c, err := autoscalertest.Dial(p.tunnel(t, "cp-2", service), secret.Data["tls.crt"], secret.Data["tls.key"], []byte(ca))

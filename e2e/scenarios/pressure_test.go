@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestPressure takes the control plane away and freezes services, while clients use a Service and DNS.

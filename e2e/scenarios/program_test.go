@@ -13,13 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestProgram has a short program in another module install and upgrade a cluster.
 //
-//verify:uses bundle/modules/kubernetes-1.36
+//verify:uses internal/bundle/modules/kubernetes-1.36
 func TestProgram(t *testing.T) {
 	from, to := kubernetes.Releases()[1].Version, kubernetes.Newest().Version
 	u := newUser(t, lab.Spec{Name: "e2e-program", Machines: lab.Standard(1, 1, 0, 2048), Kubernetes: from})

@@ -104,7 +104,7 @@ func (s integrations) runtimesWork(t *testing.T) {
 
 // metricsServer returns the directory with its source.
 func (s integrations) metricsServer(t *testing.T) string {
-	module, err := filepath.Abs("../../bundle/modules/metrics-server")
+	module, err := filepath.Abs("../../internal/bundle/modules/metrics-server")
 	must(t, err)
 	const name = "sigs.k8s.io/metrics-server"
 	return strings.TrimSpace(s.here(t, fmt.Sprintf("cd %q; go mod download %s; go list -m -f {{.Dir}} %[2]s", module, name)))

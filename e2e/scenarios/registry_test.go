@@ -33,12 +33,12 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestPushedImages has another registry with the same names as the pushed images, and lets the cluster's registry fail.
 //
-//verify:uses bundle/modules/distribution bundle/modules/local-path-provisioner
+//verify:uses internal/bundle/modules/distribution internal/bundle/modules/local-path-provisioner
 func TestPushedImages(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-pushed", Machines: lab.Standard(1, 0, 0, 2048), SmallKernel: true})
 	u.edit(t, "\nhosts:\n", "\n"+userMirror+"addons: {local-path: {}, registry: {}}\nhosts:\n")

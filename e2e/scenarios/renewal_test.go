@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestRenewal runs a cluster for longer than its certificates are valid, without an apply. etcd has a

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestRotateCA replaces the CAs while a client writes without a pause: back again after each

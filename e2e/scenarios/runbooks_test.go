@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestRunbooks follows the manual's runbooks on a cluster with one control plane.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // listen accepts connections in the lab's network until the test ends.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // The parts of these tests share a cluster, which each leaves healthy. A scenario that needs nothing
@@ -16,7 +16,7 @@ import (
 
 // TestOneMachine has the scenarios for a cluster of one machine.
 //
-//verify:uses ui
+//verify:uses cmd/internal/ui
 func TestOneMachine(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-one", Machines: []lab.Machine{{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}}}})
 	bare := u.states(t, "cp-1")

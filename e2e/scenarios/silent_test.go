@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/etcd/etcdtest"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/daemon/etcd/etcdtest"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // admitBy has the Service policy decide on all writes of a resource.

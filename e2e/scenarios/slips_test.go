@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestSlips makes an operator's mistakes, and causes faults that leave all services running. Nothing may be
 // lost, status has to name each fault, and the remedy that it prints has to work.
 //
-//verify:uses bundle/modules/local-path-provisioner
+//verify:uses internal/bundle/modules/local-path-provisioner
 func TestSlips(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-slips", Machines: lab.Standard(1, 1, 0, 2048)})
 	share := t.TempDir()

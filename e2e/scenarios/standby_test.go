@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestStandby has a drill, loses a site, continues the cluster at another one, and returns it without

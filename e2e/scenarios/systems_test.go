@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/lab"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/ui/terminal"
-	"github.com/muster-project/muster/ui/uitest"
+	"github.com/muster-project/muster/cmd/internal/ui/terminal"
+	"github.com/muster-project/muster/cmd/internal/ui/uitest"
 )
 
 // webPages opens every page of `muster ui` for a cluster of one machine, types into a shell, and opens pages again

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/internal/pki"
 )
 
 // TestUnderlay has a pod with an address of the machines' network, which moves between two hosts.
 //
-//verify:uses bundle/modules/kube-network-policies
+//verify:uses internal/bundle/modules/kube-network-policies
 func TestUnderlay(t *testing.T) {
 	both := []string{"control-plane", "etcd", "worker"} // the image of the sample is on both
 	u := newUser(t, lab.Spec{Name: "e2e-underlay", DualStack: true, Machines: []lab.Machine{{Name: "cp-1", Roles: both, MemoryMiB: 1536}, {Name: "w-1", MemoryMiB: 1536}}})

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestChanges uses saved plans, drift, history and undo on a cluster of two machines.

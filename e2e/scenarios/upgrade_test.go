@@ -21,8 +21,8 @@ import (
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestUpgrade takes a cluster of three control planes through all minor versions that muster
@@ -32,7 +32,7 @@ import (
 //
 //verify:release
 //verify:cores 2
-//verify:uses bundle/modules/kubernetes-1.35 bundle/modules/kubernetes-1.36 bundle/modules/former
+//verify:uses internal/bundle/modules/kubernetes-1.35 internal/bundle/modules/kubernetes-1.36 internal/bundle/modules/former
 func TestUpgrade(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-upgrade", Machines: lab.Standard(3, 2, 0, 2048)})
 	var versions []string // the oldest first
@@ -135,9 +135,9 @@ func (u *user) buildEarlierPatch(t *testing.T, r kubernetes.Release) string {
 	patch := utilversion.MustParseSemantic(r.Version)
 	earlier := patch.WithPatch(patch.Patch() - 1).String()
 	// The staging modules of v1.36.8 have v0.36.8.
-	const script = `sed -i -E "s/\b(v?[01])$1\b/\1$2/" kubernetes/kubernetes.go "$0/go.mod" &&
+	const script = `sed -i -E "s/\b(v?[01])$1\b/\1$2/" internal/kube/kubernetes/kubernetes.go "$0/go.mod" &&
 		go -C "$0" mod tidy && go run ./cmd/muster bundle build --kubernetes "1$2"`
-	cmd := exec.Command("sh", "-c", script, "bundle/modules/kubernetes-"+r.Minor(), r.Version[1:], earlier[1:])
+	cmd := exec.Command("sh", "-c", script, "internal/bundle/modules/kubernetes-"+r.Minor(), r.Version[1:], earlier[1:])
 	cmd.Dir, cmd.Env = sourceOf(t, "HEAD"), u.env
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build Kubernetes %s: %v\n%s", earlier, err, out)

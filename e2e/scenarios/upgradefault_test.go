@@ -13,14 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestUpgradeFaults interrupts upgrades: by a program that does not start, by the end of muster,
 // and by a node that loses power. The cluster serves, and the next command completes the work.
 //
-//verify:uses bundle/modules/kubernetes-1.36
+//verify:uses internal/bundle/modules/kubernetes-1.36
 func TestUpgradeFaults(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-faults", Machines: lab.Standard(1, 2, 0, 2048)})
 	u.nameDemo(t)
@@ -97,7 +97,7 @@ func TestUpgradeFaults(t *testing.T) {
 //
 //verify:release
 //verify:cores 2
-//verify:uses bundle/modules/kubernetes-1.36
+//verify:uses internal/bundle/modules/kubernetes-1.36
 func TestUpgradeInterrupted(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-interrupted", Machines: lab.Standard(3, 2, 0, 2048)})
 	after, before := kubernetes.Releases()[0].Version, kubernetes.Releases()[1].Version

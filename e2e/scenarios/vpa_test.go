@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 const autoscaler = `apiVersion: autoscaling.k8s.io/v1
@@ -25,7 +25,7 @@ spec:
 
 // TestVerticalAutoscaler has a recommendation change running pods, and a new one.
 //
-//verify:uses bundle/modules/metrics-server bundle/modules/vertical-pod-autoscaler
+//verify:uses internal/bundle/modules/metrics-server internal/bundle/modules/vertical-pod-autoscaler
 func TestVerticalAutoscaler(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-vpa", Machines: lab.Standard(1, 1, 0, 2048)})
 	u.muster(t, "addons", "enable", "metrics-server", "vpa")

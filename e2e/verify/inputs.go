@@ -30,10 +30,10 @@ type suite struct {
 }
 
 var suites = []suite{
-	{pkg: "e2e/kernel", prefix: "Test", programs: []string{"./proxier/...", "./cmd/muster-proxier"}, files: []string{"proxier"}, testCode: true},
-	{pkg: "e2e/scenarios", prefix: "Test", programs: []string{"./cmd/...", "./bundle/build/..."}, files: []string{"bundle/modules", "e2e/scenarios/testdata"}},
-	{pkg: "lab", prefix: "TestVM"},
-	{pkg: "e2e/vagrant", prefix: "Test", programs: []string{"./cmd/...", "./bundle/build/..."}, files: []string{"bundle/modules", "e2e/scenarios", "e2e/vagrant"}, testCode: true},
+	{pkg: "e2e/kernel", prefix: "Test", programs: []string{"./internal/daemon/proxier/...", "./cmd/muster-proxier"}, files: []string{"internal/daemon/proxier"}, testCode: true},
+	{pkg: "e2e/scenarios", prefix: "Test", programs: []string{"./cmd/...", "./internal/bundle/build/..."}, files: []string{"internal/bundle/modules", "e2e/scenarios/testdata"}},
+	{pkg: "internal/lab", prefix: "TestVM"},
+	{pkg: "e2e/vagrant", prefix: "Test", programs: []string{"./cmd/...", "./internal/bundle/build/..."}, files: []string{"internal/bundle/modules", "e2e/scenarios", "e2e/vagrant"}, testCode: true},
 }
 
 // list returns the tests of a source tree, with their keys.

@@ -238,7 +238,7 @@ func TestDocumentsThatAreNamedExist(t *testing.T) {
 // and what is on a tmpfs. All others rename with atomicfile, which also syncs the
 // directory.
 func renames() []string {
-	return []string{"balancer", "bundle/build", "cmd/internal/cli/bundlecmd", "e2e/conformance", "internal/atomicfile", "lab", "shim/task"}
+	return []string{"internal/daemon/balancer", "internal/bundle/build", "cmd/internal/cli/bundlecmd", "e2e/conformance", "internal/system/atomicfile", "internal/lab", "internal/daemon/shim/task"}
 }
 
 func TestRenamedFilesSurviveAPowerCut(t *testing.T) {

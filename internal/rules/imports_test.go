@@ -18,12 +18,12 @@ const module = "github.com/muster-project/muster/"
 // what lies below it. Within a folder Go itself forbids circles.
 var layers = [][]string{
 	{"internal", "docs"},
-	{"backup", "kubernetes", "addons/catalogue"},
-	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "upgrade/apiuse"},
-	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "remote/sshtest", "proxier/daemon", "internal/cmdline", "internal/pools", "internal/inventoryfile", "deploy", "release"},
-	{"bundle/build", "internal/pools/revision", "plan/step", "lab", "etcd/daemon", "balancer", "underlay"},
-	{"diagnose", "internal/bundles", "services", "plan/history"},
-	{"facts", "internal/apiservertest", "internal/ports", "agent/protocol", "agent/approver", "agent/imageguard", "agent/reconciler", "agent/shutdown"},
+	{"backup", "kubernetes", "internal/catalogue"},
+	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "internal/kube/apiuse"},
+	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "internal/testutil/sshtest", "internal/daemon/proxier/daemon", "internal/cmdline", "internal/workerpool", "internal/inventoryfile", "deploy", "release"},
+	{"internal/bundle/build", "internal/workerpool/revision", "internal/step", "lab", "internal/daemon/etcd/daemon", "balancer", "underlay"},
+	{"diagnose", "internal/bundle/bundles", "services", "plan/history"},
+	{"facts", "internal/testutil/apiservertest", "internal/network/ports", "internal/agent/protocol", "internal/daemon/approver", "internal/daemon/imageguard", "internal/daemon/reconciler", "internal/daemon/shutdown"},
 	{"plan", "agent"},
 	{"phases"},
 	{"pool", "upgrade"},
@@ -122,17 +122,17 @@ func TestPrograms(t *testing.T) {
 	for program, forbidden := range map[string][]string{
 		"./cmd/muster": {
 			"k8s.io/client-go", "k8s.io/api/", "google.golang.org/grpc", // slow to start: `muster version` has 50 ms
-			"go.etcd.io/etcd", module + "proxier", module + "agent/approver",
+			"go.etcd.io/etcd", module + "proxier", module + "internal/daemon/approver",
 		},
 		"./cmd/muster-node":    {"k8s.io/client-go", "go.etcd.io/etcd", "google.golang.org/grpc", module + "phases", module + "pool", module + "remote/ssh", module + "bundle"},
 		"./cmd/muster-pools":   {"k8s.io/client-go", "k8s.io/api/", "go.etcd.io/etcd"}, // it idles in less than 40 MB
 		"./cmd/muster-etcd":    append(in(module, installer), "k8s.io/"),
 		"./cmd/muster-proxier": in(module, installer),
-		"./shim/...": append(in(module, installer), // it runs once for each pod: keep it small
+		"./internal/daemon/shim/...": append(in(module, installer), // it runs once for each pod: keep it small
 			"google.golang.org/protobuf/proto", "github.com/containerd", "github.com/sirupsen/logrus",
 			"github.com/godbus/dbus", "github.com/cilium/ebpf", "net/http"),
 		"./cmd/containerd-shim-muster-v2": in(module, installer),
-		"./proxier":                       append(in(module, installer), "k8s.io/client-go", "github.com/vishvananda/netlink", "github.com/google/nftables"),
+		"./internal/daemon/proxier":       append(in(module, installer), "k8s.io/client-go", "github.com/vishvananda/netlink", "github.com/google/nftables"),
 	} {
 		deps := list(t, "-deps", program)
 		if len(deps) < 20 {
@@ -163,21 +163,21 @@ func in(prefix string, names []string) []string {
 // accepted, in one place.
 func TestLibrariesHaveOneOwner(t *testing.T) {
 	owners := map[string][]string{
-		"golang.org/x/crypto/ssh":                {"remote/ssh", "remote/sshtest", "backup", "internal/sshsignature", "internal/sshkey", "lab", "e2e"},
-		"github.com/vishvananda/netlink":         {"proxier/kernel", "proxier/takeover", "proxier/neighbours", "agent", "lab", "e2e", "vip", "underlay", "internal/netnstest", "internal/netdump"},
-		"github.com/mdlayher/netlink":            {"proxier/kernel", "proxier/takeover", "proxier/neighbours", "agent/reconciler", "e2e"},
+		"golang.org/x/crypto/ssh":                {"remote/ssh", "internal/testutil/sshtest", "backup", "internal/credentials/sshsignature", "internal/credentials/sshkey", "lab", "e2e"},
+		"github.com/vishvananda/netlink":         {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "agent", "lab", "e2e", "vip", "underlay", "internal/testutil/netnstest", "internal/network/netdump"},
+		"github.com/mdlayher/netlink":            {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "e2e"},
 		"github.com/mdlayher/arp":                {"vip"},
 		"github.com/mdlayher/ndp":                {"vip"},
-		"github.com/google/nftables":             {"proxier/kernel", "proxier/takeover", "proxier/neighbours", "agent/reconciler", "vip", "e2e"},
-		"github.com/hashicorp/yamux":             {"agent/protocol"},
-		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "proxier/daemon", "etcd", "shim", "cmd/internal/poolscmd"},
+		"github.com/google/nftables":             {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "vip", "e2e"},
+		"github.com/hashicorp/yamux":             {"internal/agent/protocol"},
+		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "internal/daemon/proxier/daemon", "etcd", "shim", "cmd/internal/poolscmd"},
 		"go.etcd.io/etcd":                        {"etcd"},
-		"k8s.io/client-go":                       {"proxier/daemon", "e2e"},
+		"k8s.io/client-go":                       {"internal/daemon/proxier/daemon", "e2e"},
 		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},
-		"github.com/spf13/cobra":                 {"cmd/internal/cli", "etcd/daemon"},
-		"github.com/minio/minio-go":              {"backup/target"},
-		"github.com/pkg/sftp":                    {"backup/target"},
-		"golang.org/x/vuln":                      {"internal/vulnerability"},
+		"github.com/spf13/cobra":                 {"cmd/internal/cli", "internal/daemon/etcd/daemon"},
+		"github.com/minio/minio-go":              {"internal/backupcopy/target"},
+		"github.com/pkg/sftp":                    {"internal/backupcopy/target"},
+		"golang.org/x/vuln":                      {"internal/goprogram/vulnerability"},
 	}
 	for _, p := range list(t, "./...") {
 		from := strings.TrimPrefix(p.ImportPath, module)

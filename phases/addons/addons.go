@@ -20,17 +20,17 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Phase is the addons phase.

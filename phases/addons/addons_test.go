@@ -9,14 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/steptest"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/plan/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // derivedPart is the task for the objects that follow from the keys containerd.runtimes, exposeMetrics and podSecurity.

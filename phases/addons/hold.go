@@ -3,14 +3,14 @@
 package addons
 
 import (
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -26,6 +26,6 @@ func (p Phase) hold(c phases.Cluster, h inventory.Host) (plan.Task, error) {
 		t.Needs = []plan.ID{preflight.Task(h.Name)}
 	}
 	files, err := phases.Files(phases.PathAndTemplate{Path: phases.Unit(templates.NetworkPoliciesService), Template: templates.NetworkPoliciesUnit{}})
-	t.Steps = append(files, services.NetworkPolicies().Step())
+	t.Steps = append(files, units.NetworkPolicies().Step())
 	return t, err
 }

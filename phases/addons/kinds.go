@@ -7,11 +7,11 @@ import (
 	"path"
 	"strings"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // kindsDir has the CustomResourceDefinitions that come from the bundle. They are files on the host

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/secret"
-	"github.com/muster-project/muster/internal/sops"
-	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/internal/credentials/secret"
+	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes/objects"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // lineup collects the steps of manifests and charts in their order.

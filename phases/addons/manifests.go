@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // manifestsPart is the task for the inventory's manifests and charts.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/internal/kube/objects"
 )
 
 // reference identifies an object without which a pod does not start.

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/phases/adopt"
-	"github.com/muster-project/muster/pki"
 )
 
 func (w *world) findings(t *testing.T, ignore ...string) string {

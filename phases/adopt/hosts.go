@@ -12,11 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -129,7 +129,7 @@ func members(s subject) []string {
 	)
 	for _, m := range e.Members {
 		h, _ := s.c.Host(m.Name)
-		right := h.Has(inventory.Etcd) && !m.IsLearner && slices.Equal(m.PeerURLs, []string{etcdURL(h.Address, services.EtcdPeerPort)})
+		right := h.Has(inventory.Etcd) && !m.IsLearner && slices.Equal(m.PeerURLs, []string{etcdURL(h.Address, units.EtcdPeerPort)})
 		found = append(found, when(!right, "the member %q at %s is not a voting member on a host of that name and address", m.Name, strings.Join(m.PeerURLs, ", "))...)
 	}
 	return found

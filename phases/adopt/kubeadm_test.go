@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/adopt"
-	"github.com/muster-project/muster/phases/phasestest"
 )
 
 // world is a cluster of kubeadm with an inventory that fits it.

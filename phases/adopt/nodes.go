@@ -7,13 +7,13 @@ import (
 	"path"
 	"slices"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -75,7 +75,7 @@ func (p planner) node(h inventory.Host) []plan.Task {
 	}
 	var carried step.List
 	if p.c.Network.CNI != inventory.CustomCNI {
-		carried = step.List{step.FlannelPods{Networks: p.c.Network.Pods, Runtime: services.Containerd().Step()}}
+		carried = step.List{step.FlannelPods{Networks: p.c.Network.Pods, Runtime: units.Containerd().Step()}}
 		ports = own(h.Name, "host-ports", step.NoFlannelHostPorts{Programs: iptables(p.c.Network)})
 		for _, name := range p.c.Facts[h.Name].PrecedingCNI() { // twice, as the pod of flannel writes it when it starts
 			carried, ports.Steps = append(carried, step.Absent{Path: name}), append(ports.Steps, step.Absent{Path: name})
@@ -121,7 +121,7 @@ func overrides(d facts.DropIn, unit string) bool {
 // for those of iptables-legacy, for which its service has no right.
 func (p planner) proxy(h inventory.Host) plan.Task {
 	t := p.task(h.Name, "proxier", "")
-	if slices.Contains(services.Units(services.On(p.c.Inventory, h)), templates.ProxierService) {
+	if slices.Contains(units.Units(units.On(p.c.Inventory, h)), templates.ProxierService) {
 		const mark = "/run/muster/kube-proxy-rules"
 		t.Steps = append(slices.Clone(t.Steps), step.File{Path: mark, Mode: 0o644}, step.Cleared{Mark: mark, Argv: []string{templates.BinDir + "/muster-proxier", "--clear-kube-proxy"}})
 	}

@@ -10,9 +10,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/step"
 )
 
 // Objects are what the checks need of the API of a kubeadm cluster.

@@ -5,16 +5,16 @@ package adopt
 import (
 	"slices"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
 // staticPod returns the pod that a service replaces. Its first port is the one that it closes first.
-func staticPod(program string, s services.Service, files ...string) step.StaticPod {
+func staticPod(program string, s units.Service, files ...string) step.StaticPod {
 	return step.StaticPod{Manifest: templates.StaticPodPath(program), Port: s.Ports[0].Number, Files: files, Database: program == facts.Etcd, Unit: s.Step()}
 }
 
@@ -34,7 +34,7 @@ func replacing(t plan.Task, pod step.StaticPod) plan.Task {
 // controllers replaces the controller manager and the scheduler of a host. They come before the kubelets,
 // whose serving certificates muster's controller manager signs.
 func (p planner) controllers(h inventory.Host) plan.Stage {
-	manager, scheduler := services.ControllerManager(), services.Scheduler()
+	manager, scheduler := units.ControllerManager(), units.Scheduler()
 	return plan.Stage{
 		Tasks: inOrder(nil,
 			replacing(p.task(h.Name, "control-plane", "controllers"), staticPod(inventory.ControllerManager, manager, templates.ControllerManagerConf)),
@@ -63,7 +63,7 @@ func (p planner) servers() []plan.Stage {
 func (p planner) server(h inventory.Host, checks step.List) plan.Stage {
 	member, api := p.task(h.Name, "etcd", ""), p.task(h.Name, "control-plane", "")
 	member.Steps = only(member.Steps, func(s step.Step) bool { _, is := s.(step.QuorumWithout); return !is }) // checks has that
-	memberPod, apiPod := staticPod(facts.Etcd, services.Etcd()), staticPod(inventory.APIServer, services.APIServer())
+	memberPod, apiPod := staticPod(facts.Etcd, units.Etcd()), staticPod(inventory.APIServer, units.APIServer())
 	s := plan.Stage{Gate: own(h.Name, "server", p.ready())}
 	events := p.task(h.Name, "control-plane", "events") // of large clusters
 	if len(p.c.ControlPlanes()) == 1 {

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -23,7 +23,7 @@ const anyValue = "*"
 // (k8s.io/kubernetes/cmd/kubeadm/app/phases: controlplane/manifests.go, etcd/local.go, kubelet/flags.go).
 func (s subject) usual(program string) map[string][]string {
 	ca, caKey := templates.PKIDir+"/ca.crt", templates.PKIDir+"/ca.key"
-	client, peer := etcdURL(s.host.Address, services.EtcdClientPort), etcdURL(s.host.Address, services.EtcdPeerPort)
+	client, peer := etcdURL(s.host.Address, units.EtcdClientPort), etcdURL(s.host.Address, units.EtcdPeerPort)
 	local := []string{"https://127.0.0.1:2379", "https://[::1]:2379"}
 	etcdFile := func(name string) []string { return []string{templates.PKIDir + "/etcd/" + name} }
 	all := []string{anyValue}

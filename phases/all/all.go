@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -17,7 +18,6 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
-	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/proxier"

@@ -5,9 +5,9 @@ package all_test
 import (
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/plan/step"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 )
 
 // Each host gets the programs and images that are built for it, also in a cluster of both

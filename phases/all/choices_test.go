@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/plan"

@@ -12,16 +12,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // folder is where a phase's package is.
 func folder(phase string) string {
 	if phase == "pools" {
-		return "../internal/poolsphase"
+		return "../../internal/workerpool/poolsphase"
 	}
 	return filepath.Join("..", strings.ReplaceAll(phase, "-", ""))
 }

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestSettingsHaveTheirEffect(t *testing.T) {

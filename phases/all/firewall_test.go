@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/all"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // The firewall of a worker gets rules for one that joins. Nothing else changes there.

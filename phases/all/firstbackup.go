@@ -5,6 +5,7 @@ package all
 import (
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/backup"
@@ -12,7 +13,6 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // FirstBackup returns the tasks that set up backups in a running cluster and create one. They also

@@ -5,6 +5,8 @@ package all
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -13,13 +15,11 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
-	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/renewal"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/phases/secrets"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // workersDown is how many percent of the workers may be down at once, of all and

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/phases/phasestest"
 )
 
 // phasestest.Cluster fails if the inventory exceeds its limits of bytes or hosts.

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestResources(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 )
 
 // Rolling runs a command on hosts in turn, reboots them, or both.
@@ -179,7 +179,7 @@ func without(c phases.Cluster, h inventory.Host) phases.Cluster {
 
 // serving returns the conditions for a host that works.
 func serving(c phases.Cluster, h inventory.Host) step.List {
-	steps := step.List{step.Running{Units: services.Units(services.On(c.Inventory, h)), Timeout: rollingTimeout}}
+	steps := step.List{step.Running{Units: units.Units(units.On(c.Inventory, h)), Timeout: rollingTimeout}}
 	if h.Has(inventory.Etcd) {
 		steps = append(steps, etcd.Healthy())
 	}
@@ -189,7 +189,7 @@ func serving(c phases.Cluster, h inventory.Host) step.List {
 	if h.IsNode() {
 		steps = append(steps,
 			// A kubelet that fails at each start is active for a moment each time.
-			step.Answers{URL: fmt.Sprintf("http://127.0.0.1:%d/healthz", services.KubeletHealthPort), Timeout: rollingTimeout},
+			step.Answers{URL: fmt.Sprintf("http://127.0.0.1:%d/healthz", units.KubeletHealthPort), Timeout: rollingTimeout},
 			step.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", ThisBoot: true, Timeout: rollingTimeout},
 		)
 	}

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/kubelet"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

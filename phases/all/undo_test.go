@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/all"
-	"github.com/muster-project/muster/phases/phasestest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestUndoHasLanesAndGates(t *testing.T) {

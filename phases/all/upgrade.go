@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/backup"
@@ -19,7 +20,6 @@ import (
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/secrets"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Upgrade is a change of the version of Kubernetes in a running cluster.

@@ -21,18 +21,18 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/etcd"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/version"
 )
 
 // Phase is the backup phase.
@@ -137,7 +137,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		}
 		tasks = append(tasks,
 			plan.Task{Host: h.Name, Phase: p.Name(), Part: inventoryPart, Steps: source, Needs: needs},
-			plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(slices.Concat(programs.Stage, programs.Use, files), services.Backup().Step()), Needs: member},
+			plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(slices.Concat(programs.Stage, programs.Use, files), units.Backup().Step()), Needs: member},
 		)
 	}
 	return tasks, nil

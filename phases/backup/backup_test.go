@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/backup"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/backup/replica"
+	"github.com/muster-project/muster/internal/backupcopy/replica"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/balancer"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

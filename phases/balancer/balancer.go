@@ -11,13 +11,13 @@ package balancer
 import (
 	"net/netip"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -42,7 +42,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		config.Listen = append(config.Listen, netip.AddrPortFrom(a, templates.LocalAPIPort))
 	}
 	for _, other := range c.ControlPlanes() {
-		config.Servers = append(config.Servers, netip.AddrPortFrom(other.Address, services.APIPort))
+		config.Servers = append(config.Servers, netip.AddrPortFrom(other.Address, units.APIPort))
 	}
 	files, err := phases.Files(
 		phases.PathAndTemplate{Path: templates.BalancerConfigPath, Template: config},
@@ -53,6 +53,6 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	}
 	steps := append(step.List{step.User{Name: templates.BalancerUser}, c.Leaf(pki.Balancer(h.Name), templates.BalancerUser)}, files...)
 	return []plan.Task{{
-		Host: h.Name, Phase: p.Name(), Steps: append(steps, services.Balancer().Step()), Needs: []plan.ID{cert.Task(h.Name)},
+		Host: h.Name, Phase: p.Name(), Steps: append(steps, units.Balancer().Step()), Needs: []plan.ID{cert.Task(h.Name)},
 	}}, nil
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/cert"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // requests are the certificates of a plan by host and file.

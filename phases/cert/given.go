@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/credentials/secret"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // withOwnCA has the steps of the first control plane use the inventory's CA instead of creating one: at the install,

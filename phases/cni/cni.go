@@ -18,6 +18,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/balancer"
@@ -26,10 +29,7 @@ import (
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/proxier"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -162,7 +162,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(append(step.List{kubeconfig}, files...), c.Start(h, services.Flanneld())...), nil
+	return append(append(step.List{kubeconfig}, files...), c.Start(h, units.Flanneld())...), nil
 }
 
 // headroom returns how many bytes a tunnel needs that flannel does not subtract from the MTU: it counts 50 for
@@ -193,5 +193,5 @@ func reconciler(c phases.Cluster, h inventory.Host) (step.List, error) {
 	)
 	// The unit's sandbox gives it access only to directories that exist when it starts.
 	steps = append(step.List{step.Directory{Path: templates.CustomCNIConfDir, Mode: 0o755, Whole: true}}, steps...)
-	return append(steps, services.Reconciler().Step()), err
+	return append(steps, units.Reconciler().Step()), err
 }

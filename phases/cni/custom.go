@@ -5,11 +5,11 @@ package cni
 import (
 	"fmt"
 
-	"github.com/muster-project/muster/kubernetes/objects"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // applied is the ID of the task that applies the manifests.

@@ -3,10 +3,10 @@
 package cni
 
 import (
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -26,5 +26,5 @@ func underlayPlugin(c phases.Cluster, h inventory.Host) (step.List, error) {
 // plane, so that pods can start while any of them is up.
 func addresses() (step.List, error) {
 	unit, err := phases.File(phases.Unit(templates.AddressesService), templates.AddressesUnit{Server: phases.OwnServer()})
-	return step.List{unit, services.Addresses().Step()}, err
+	return step.List{unit, units.Addresses().Step()}, err
 }

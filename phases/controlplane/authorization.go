@@ -9,11 +9,11 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/revocations"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/revocations"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

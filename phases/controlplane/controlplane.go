@@ -14,16 +14,16 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane/internal/schedulerconfig"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -211,7 +211,7 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	before, after := admitWorkloads(c, h)
 	steps := append(slices.Concat(before, authorization, use),
-		services.APIServer().Step(),
+		units.APIServer().Step(),
 		step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
 	)
 	return slices.Concat(steps, nothingRevoked(c, h), after), nil
@@ -219,7 +219,7 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 
 func apiServerUnit(c phases.Cluster, h inventory.Host) templates.APIServerUnit {
 	return templates.APIServerUnit{
-		AdvertiseAddress: h.Address, Port: services.APIPort, EtcdServers: etcd.ClientURLs(c, h),
+		AdvertiseAddress: h.Address, Port: units.APIPort, EtcdServers: etcd.ClientURLs(c, h),
 		ServiceCIDRs: c.Network.Services, Domain: c.Network.Domain, ExternalIPs: c.API.ExternalIPs,
 		PodEvictionTimeout: c.PodEvictionTimeout, Emulate: c.Emulate, Extra: c.Extra(inventory.APIServer),
 		Nodes: c.Planned(), MemoryMiB: c.Facts[h.Name].MemoryMiB, OwnEvents: c.OwnEvents(), Issuers: c.API.ServiceAccountIssuers,
@@ -256,7 +256,7 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	_, chain := c.OwnCA()
-	run := services.ControllerManager().Step()
+	run := units.ControllerManager().Step()
 	if chain != "" { // the other CAs in the file are inputs already
 		run.Inputs = append(run.Inputs, templates.PodCAsPath)
 	}
@@ -293,7 +293,7 @@ func scheduler(c phases.Cluster) (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(slices.Concat(programs.Use, step.List{kubeconfig}, files), services.Scheduler().Step()), nil
+	return append(slices.Concat(programs.Use, step.List{kubeconfig}, files), units.Scheduler().Step()), nil
 }
 
 // approver returns the steps for the approver. It runs on each control plane, so that
@@ -303,7 +303,7 @@ func approver() (step.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return step.List{unit, services.Approver().Step()}, nil
+	return step.List{unit, units.Approver().Step()}, nil
 }
 
 // objects returns the steps that apply the roles that hosts need to join, the runtime

@@ -5,13 +5,13 @@ package controlplane
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -38,7 +38,7 @@ func withEvents(c phases.Cluster, h inventory.Host, api plan.Task) ([]plan.Task,
 		unit.Hosts = append(unit.Hosts, other.Address)
 	}
 	file, err := phases.File(path, unit)
-	events.Steps = step.List{file, services.Events().Step()}
+	events.Steps = step.List{file, units.Events().Step()}
 	if !h.Has(inventory.Etcd) { // whose member has the same program
 		events.Steps = slices.Concat(programs.Stage, programs.Use, events.Steps)
 	}

@@ -5,9 +5,9 @@ package controlplane
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // admitWorkloads returns the steps before and after the start of an API server that keep a cluster's workloads

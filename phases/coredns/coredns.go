@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Phase is the coredns phase.

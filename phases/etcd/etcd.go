@@ -12,15 +12,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -85,7 +85,7 @@ func ClientURLs(c phases.Cluster, h inventory.Host) []string {
 func MemberURLs(c phases.Cluster) []string {
 	var urls []string
 	for _, h := range c.WithRole(inventory.Etcd) {
-		urls = append(urls, url(h, services.EtcdClientPort))
+		urls = append(urls, url(h, units.EtcdClientPort))
 	}
 	return urls
 }
@@ -189,7 +189,7 @@ func Spared(c phases.Cluster, h inventory.Host) step.List {
 	if !c.Facts[h.Name].Member || slices.Contains(c.Down, h.Name) || len(c.WithRole(inventory.Etcd)) < 3 {
 		return nil
 	}
-	return step.List{step.QuorumWithout{Member: h.Name, Before: services.Etcd().Step(), Timeout: 3 * time.Minute}}
+	return step.List{step.QuorumWithout{Member: h.Name, Before: units.Etcd().Step(), Timeout: 3 * time.Minute}}
 }
 
 // run returns the step that starts or restarts a member. Requests to the API server of the same
@@ -197,10 +197,10 @@ func Spared(c phases.Cluster, h inventory.Host) step.List {
 // the others. The only API server runs on, as a member starts much faster, unless CAs are
 // replaced, which restarts it anyway.
 func run(c phases.Cluster, h inventory.Host) step.Step {
-	member := services.Etcd().Step()
+	member := units.Etcd().Step()
 	others := slices.ContainsFunc(c.ControlPlanes(), func(o inventory.Host) bool { return o.Name != h.Name && c.Facts[o.Name].Serves })
 	if h.Has(inventory.ControlPlane) && c.Facts[h.Name].Serves && c.Facts[h.Name].Member && (others || len(c.CARotation.CAs) > 0) {
-		return step.Together{Units: []step.Unit{member, services.APIServer().Step()}}
+		return step.Together{Units: []step.Unit{member, units.APIServer().Step()}}
 	}
 	return member
 }
@@ -237,7 +237,7 @@ func returns(c phases.Cluster, h inventory.Host) bool {
 func initial(c phases.Cluster, member inventory.Host) etcd.Initial {
 	i := etcd.Initial{Token: c.Cluster(), State: etcd.New}
 	for _, m := range c.WithRole(inventory.Etcd) {
-		i.Cluster = append(i.Cluster, etcd.Peer{Name: m.Name, URL: url(m, services.EtcdPeerPort)})
+		i.Cluster = append(i.Cluster, etcd.Peer{Name: m.Name, URL: url(m, units.EtcdPeerPort)})
 	}
 	for _, h := range c.Hosts {
 		if f := c.Facts[h.Name]; f.Serves || f.Served || f.Database && h.Name != member.Name {
@@ -274,8 +274,8 @@ func config(c phases.Cluster, h inventory.Host) etcd.Config {
 	return etcd.Config{
 		Heartbeat: heartbeat, Election: election, MetricsURLs: metrics, QuotaBytes: c.EtcdQuota,
 		Name: h.Name, DataDir: templates.EtcdDataDir,
-		ListenPeerURLs: []string{url(h, services.EtcdPeerPort)}, AdvertisePeerURLs: []string{url(h, services.EtcdPeerPort)},
-		ListenClientURLs: []string{url(h, services.EtcdClientPort), loopback(h)}, AdvertiseClientURLs: []string{url(h, services.EtcdClientPort)},
+		ListenPeerURLs: []string{url(h, units.EtcdPeerPort)}, AdvertisePeerURLs: []string{url(h, units.EtcdPeerPort)},
+		ListenClientURLs: []string{url(h, units.EtcdClientPort), loopback(h)}, AdvertiseClientURLs: []string{url(h, units.EtcdClientPort)},
 		InitialFile: templates.EtcdInitialPath,
 		Peer:        tlsFiles(pki.EtcdPeer(h.Name)),
 		Client:      tlsFiles(pki.EtcdServer(h.Name)),

@@ -6,10 +6,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // RaiseQuota returns the tasks that restart the members with a larger quota, one after the other, if a database is

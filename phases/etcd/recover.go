@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -31,9 +31,9 @@ func Recover(c phases.Cluster, h inventory.Host, alone bool) (plan.Task, error) 
 			step.MemberAlone{},
 		)
 	}
-	t.Steps = append(t.Steps, services.Etcd().Step(), Healthy())
+	t.Steps = append(t.Steps, units.Etcd().Step(), Healthy())
 	if h.Has(inventory.ControlPlane) {
-		t.Steps = append(t.Steps, services.APIServer().Step(), step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
+		t.Steps = append(t.Steps, units.APIServer().Step(), step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
 	}
 	return t, nil
 }

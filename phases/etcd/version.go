@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // ChangePhase is the name of the phase of the tasks of a Change.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // The ConfigMap with the names and addresses of all nodes.

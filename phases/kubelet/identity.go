@@ -5,13 +5,13 @@ package kubelet
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Fingerprints notes the certificates by which the API servers know the host. Once it

@@ -15,8 +15,11 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/muster-project/muster/addons/catalogue"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/balancer"
@@ -24,10 +27,7 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -135,7 +135,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		step.Identity{Request: c.Valid(pki.Kubelet(h.Name)), Server: phases.AnyServer(), CAPath: ca, Config: templates.KubeletConf, Issuer: c.Issuer(pki.Kubernetes)},
 		step.ServingFrom{CAPath: serving, Issuer: c.Issuer(pki.KubeletServing)},
 	)
-	return append(append(steps, c.Start(h, services.Kubelet())...),
+	return append(append(steps, c.Start(h, units.Kubelet())...),
 		step.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute},
 		Fingerprints(c, h),
 	), nil

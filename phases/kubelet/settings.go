@@ -5,10 +5,10 @@ package kubelet
 import (
 	"maps"
 
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -17,7 +17,7 @@ func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig,
 	f := c.Facts[h.Name]
 	registered := taints(h)
 	if h.Pool != "" {
-		registered = append(registered, templates.Taint{Key: pools.StartupTaint, Effect: "NoSchedule"})
+		registered = append(registered, templates.Taint{Key: workerpool.StartupTaint, Effect: "NoSchedule"})
 	}
 	return templates.KubeletConfig{
 		ClusterDNS: dns, Domain: c.Network.Domain, Taints: registered, ResolvConf: f.Resolver,

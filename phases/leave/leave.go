@@ -5,9 +5,9 @@ package leave
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -44,10 +44,10 @@ var otherNetworks = []string{"cilium_host", "cilium_vxlan", "cilium_geneve", "ci
 // others before. The journal knows which of them have anything to do. Services go in
 // the reverse order of their start: pods end before what runs them.
 func Steps() step.List {
-	var left services.Kernel
+	var left units.Kernel
 	left.Links = slices.Clone(otherNetworks)
 	var cleanups step.List
-	for _, s := range slices.Backward(services.All()) {
+	for _, s := range slices.Backward(units.All()) {
 		left.Groups = append(left.Groups, s.Kernel.Groups...)
 		left.Mounts = append(left.Mounts, s.Kernel.Mounts...)
 		left.Links = append(left.Links, s.Kernel.Links...)

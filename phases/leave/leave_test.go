@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // three control planes and two workers, of which cp-1 does not run.

@@ -5,11 +5,11 @@ package leave
 import (
 	"time"
 
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // MaintenancePhase is the name of the phase of tasks for maintenance.

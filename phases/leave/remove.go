@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/renewal"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 )
 
 // Drain is how pods leave a host before it is reset.
@@ -143,7 +143,7 @@ func (r *removal) host(h Host) error {
 // the API server ends its requests first, and clients go to the others.
 func stopServers() step.List {
 	var steps step.List
-	for _, s := range []services.Service{services.VIP(), services.Addresses(), services.Approver(), services.Scheduler(), services.ControllerManager(), services.APIServer()} {
+	for _, s := range []units.Service{units.VIP(), units.Addresses(), units.Approver(), units.Scheduler(), units.ControllerManager(), units.APIServer()} {
 		steps = append(steps, step.Stopped{Unit: s.Unit})
 	}
 	return steps

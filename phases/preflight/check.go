@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/fapolicy"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/system/fapolicy"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -305,7 +305,7 @@ func takenPorts(s subject) string {
 		return "" // these are a cluster's programs; the check "cluster" reports another cluster
 	}
 	var taken []string
-	for _, service := range services.On(s.inventory, s.host) {
+	for _, service := range units.On(s.inventory, s.host) {
 		for _, p := range service.Ports {
 			if p.Network == "tcp" && slices.Contains(s.facts.Listening, p.Number) {
 				taken = append(taken, fmt.Sprint(p.Number))

@@ -5,7 +5,7 @@ package preflight
 import (
 	"testing"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/inventory"
 )
 

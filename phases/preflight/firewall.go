@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/network/ports"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // isNew reports whether a host is part of no cluster yet, neither of muster nor of kubeadm.

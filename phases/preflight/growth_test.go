@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes/objects"
 )
 
 // calicoPool matches a setting with which Calico does not create its pool 192.168.0.0/16. Its manifest has the first as a comment.

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/services"
 )
 
 // network is one of the cluster's networks.
@@ -160,7 +160,7 @@ func notExcepted(s subject, except string) []string {
 	}
 	var missing []string
 	for _, a := range addresses {
-		to, err := proxy(&url.URL{Scheme: "https", Host: netip.AddrPortFrom(a, services.APIPort).String()})
+		to, err := proxy(&url.URL{Scheme: "https", Host: netip.AddrPortFrom(a, units.APIPort).String()})
 		if to != nil || err != nil {
 			missing = append(missing, a.String())
 		}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // podNetwork finds what the backend of the pod network needs and the host does not have.

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/network/ports"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

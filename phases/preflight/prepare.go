@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // manager returns the package manager that step.Packages can use, or "".

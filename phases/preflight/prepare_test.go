@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 )
 
 func TestPreparation(t *testing.T) {

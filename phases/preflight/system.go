@@ -10,8 +10,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/ports"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -23,7 +23,7 @@ const neighbours = 8
 func Ways(inv inventory.Inventory, names []string) []facts.Way {
 	asked := setOf(names)
 	var all []facts.Way
-	for _, s := range services.Of(inv) {
+	for _, s := range units.Of(inv) {
 		for _, p := range s.Ports {
 			for _, w := range pairs(with(inv, p.From), with(inv, s.Roles), slices.Equal(p.From, s.Roles)) {
 				own := p.Own && slices.ContainsFunc(s.Roles, w.from.Has)

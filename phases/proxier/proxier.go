@@ -15,6 +15,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/balancer"
@@ -23,10 +26,7 @@ import (
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -100,11 +100,11 @@ func musterProxier(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	steps := append(step.List{kubeconfig}, files...)
 	if !c.Installed(h, templates.KubeProxyService) {
-		return append(steps, services.Proxier().Step()), nil
+		return append(steps, units.Proxier().Step()), nil
 	}
 	// muster-proxier starts when kube-proxy has ended, takes over its connections and removes
 	// its rules, except for those of iptables-legacy, for which its service has no right.
-	steps = append(steps, step.Superseded{Unit: templates.KubeProxyService}, services.Proxier().Step())
+	steps = append(steps, step.Superseded{Unit: templates.KubeProxyService}, units.Proxier().Step())
 	for _, mode := range []string{inventory.IPTables, inventory.IPVS} {
 		steps = append(steps, step.Cleared{Mark: templates.KubeProxyMark(mode), Argv: []string{program, "--clear-kube-proxy"}})
 	}
@@ -144,7 +144,7 @@ func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (st
 	if had && mode == inventory.IPVS { // both would write the same virtual servers
 		steps = append(steps, step.Cleared{Mark: templates.ProxierStateDir, Argv: []string{program, "--cleanup"}})
 	}
-	steps = append(steps, services.KubeProxy().Step(), synced(c))
+	steps = append(steps, units.KubeProxy().Step(), synced(c))
 	if had {
 		steps = append(append(steps, yield()), withoutProxier()...)
 	}

@@ -12,20 +12,20 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/muster-project/muster/agent/renewal"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/balancer"
 	"github.com/muster-project/muster/phases/cert"
-	"github.com/muster-project/muster/phases/internal/poolsphase"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/vip"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -110,19 +110,19 @@ func (p Phase) host(c phases.Cluster, h inventory.Host, issued []step.Certificat
 	if err != nil {
 		return task, err
 	}
-	units, err := phases.Files(
+	files, err := phases.Files(
 		phases.PathAndTemplate{Path: phases.Unit(templates.RenewService), Template: templates.RenewUnit{}},
 		phases.PathAndTemplate{Path: phases.Unit(templates.RenewTimer), Template: templates.RenewTimerUnit{Validity: c.Valid(pki.Proxier("")).Validity}},
 	)
 	if err != nil {
 		return task, err
 	}
-	task.Steps = append(append(step.List{what}, units...), services.Renewal().Step())
+	task.Steps = append(append(step.List{what}, files...), units.Renewal().Step())
 	if !h.Has(inventory.ControlPlane) {
 		return task, nil
 	}
 	unit, err := phases.File(phases.Unit(templates.SignerService), templates.SignerUnit{Listen: signer(h)})
-	task.Steps = append(task.Steps, unit, services.Signer().Step())
+	task.Steps = append(task.Steps, unit, units.Signer().Step())
 	for _, name := range c.Gone { // this host may have been off when they left
 		task.Steps = append(task.Steps, Refuse(name))
 	}
@@ -145,7 +145,7 @@ func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step
 		one.Issuer = "" // the CA that signs decides
 		what.Steps = append(what.Steps, one)
 	}
-	for _, s := range services.On(c.Inventory, h) {
+	for _, s := range units.On(c.Inventory, h) {
 		if slices.ContainsFunc(issued, func(one step.Certificate) bool { return slices.Contains(s.Inputs, one.CertPath) }) {
 			what.Steps = append(what.Steps, s.Step())
 		}

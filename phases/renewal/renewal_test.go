@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
-	"github.com/muster-project/muster/phases/phasestest"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/muster-project/muster/internal/secret"
+	"github.com/muster-project/muster/internal/credentials/secret"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/runtime/internal/dropins"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

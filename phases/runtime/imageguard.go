@@ -3,17 +3,17 @@
 package runtime
 
 import (
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
 // withImageGuard returns the step for registries with those for muster-image-guard. containerd pulls nothing while its
 // files name a guard that does not run, so the guard starts before they change, and ends after.
 func withImageGuard(c phases.Cluster, h inventory.Host, registries step.Registries) (step.List, error) {
-	guard := services.ImageGuard()
+	guard := units.ImageGuard()
 	path := phases.Unit(guard.Unit)
 	switch {
 	case guard.Wanted(c.Inventory):

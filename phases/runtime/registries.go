@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/bundle"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -44,7 +44,7 @@ func registries(c phases.Cluster) (step.Registries, error) {
 	if err != nil {
 		return all, err
 	}
-	if services.ImageGuard().Wanted(c.Inventory) {
+	if units.ImageGuard().Wanted(c.Inventory) {
 		all.Hosts = mirrored(c.Registries, all.Hosts, own)
 	}
 	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Own: true, Config: templates.RegistryHosts{Server: own}})
@@ -87,7 +87,7 @@ func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.Re
 		config.Mirrors = slices.Insert(config.Mirrors, 0, own, guard)
 		if config.Refused != "" {
 			config.Refused, config.Server = "", own
-			config.Server.URL += "/refused/v2" // returns the reason (bundle/modules/distribution/mirror.go)
+			config.Server.URL += "/refused/v2" // returns the reason (internal/bundle/modules/distribution/mirror.go)
 		}
 	}
 	return all

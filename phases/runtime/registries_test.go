@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/runtime"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -13,13 +13,13 @@ package runtime
 import (
 	"slices"
 
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -60,7 +60,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
 	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service, c.ImageSteps[h.Name]), Needs: []plan.ID{install.ID()}}
-	if services.ImageGuard().Wanted(c.Inventory) {
+	if units.ImageGuard().Wanted(c.Inventory) {
 		run.Needs = append(run.Needs, cert.Task(h.Name))
 	}
 	return []plan.Task{install, run}, nil
@@ -138,9 +138,9 @@ func service(c phases.Cluster, h inventory.Host, config step.List) (step.List, e
 	}
 	steps := slices.Concat(step.List{step.Directory{Path: "/etc/containerd", Mode: 0o755, Whole: true}}, guarded, step.List{protection(c, h)}, config, files)
 	if own {
-		steps = append(steps, services.Shim().Step())
+		steps = append(steps, units.Shim().Step())
 	}
-	steps = append(steps, services.Containerd().Step())
+	steps = append(steps, units.Containerd().Step())
 	if !own && c.Installed(h, templates.ShimService) { // after containerd has learnt of the other shim
 		steps = append(steps, step.ShimUnneeded{})
 	}

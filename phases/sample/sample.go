@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Name is the phase's name in task IDs.

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Phase is the secrets phase.

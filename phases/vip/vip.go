@@ -8,15 +8,15 @@
 package vip
 
 import (
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/services"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -85,5 +85,5 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	identity := pki.VIP(h.Name)
 	steps := step.List{step.User{Name: templates.VIPUser}, c.Leaf(identity, templates.VIPUser)}
-	return append(append(steps, files...), services.VIP().Step()), nil
+	return append(append(steps, files...), units.VIP().Step()), nil
 }

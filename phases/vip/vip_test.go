@@ -5,10 +5,10 @@ package vip_test
 import (
 	"testing"
 
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/steptest"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/vip"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/plan/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 

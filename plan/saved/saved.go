@@ -16,9 +16,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Schema is the version of the format.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/saved"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // world is what a plan is made from: one file on each host.

@@ -19,8 +19,8 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 func TestLoginNamesEveryKeyTried(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/needtest"
+	"github.com/muster-project/muster/internal/testutil/needtest"
 	"github.com/muster-project/muster/inventory"
 )
 

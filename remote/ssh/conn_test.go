@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 func TestRun(t *testing.T) {

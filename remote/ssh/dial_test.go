@@ -21,10 +21,10 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 // try dials and, when that works, proves that commands run.

@@ -9,7 +9,7 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // TestNamesInKnownHosts has the names that OpenSSH writes and looks for.

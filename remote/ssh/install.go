@@ -13,7 +13,7 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/internal/sshkey"
+	"github.com/muster-project/muster/internal/credentials/sshkey"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 )

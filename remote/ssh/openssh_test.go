@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 // real is an operator's home directory with a key, and OpenSSH's own server.

@@ -17,11 +17,11 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"github.com/muster-project/muster/internal/needtest"
+	"github.com/muster-project/muster/internal/testutil/needtest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 // chain is two bastions before the fixture's server, all known.

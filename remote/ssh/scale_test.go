@@ -11,9 +11,9 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 // manyKnown is a known_hosts text with n more machines, hashed as Debian does.

@@ -13,9 +13,9 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 // fixture is an operator's home directory, a key in it, and a server that knows

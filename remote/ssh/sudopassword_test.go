@@ -16,9 +16,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 const password = `top 's3cret' %s ä`

@@ -18,8 +18,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/remote/ssh"
-	"github.com/muster-project/muster/remote/sshtest"
 )
 
 func sum(data []byte) string {

@@ -23,8 +23,8 @@ import (
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/kubernetes/pkg/kubeapiserver/options"
 
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/informers"
 	kubeauthorizer "k8s.io/kubernetes/pkg/kubeapiserver/authorizer"
 
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/pki/encryption"
 )
 
 // transformer encrypts Secrets as an API server with this file does.

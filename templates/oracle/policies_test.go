@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/addons"
-	own "github.com/muster-project/muster/internal/podsecurity"
+	own "github.com/muster-project/muster/internal/kube/podsecurity"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -24,15 +24,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -14,14 +14,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/cluster/internal/gate"
-	"github.com/muster-project/muster/cluster/internal/health"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/facts"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // world has 20 workers, of which the last ten are arm64, and five may be down. Each has one task that changes it.

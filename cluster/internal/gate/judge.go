@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cluster/internal/health"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/addons"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -15,7 +16,6 @@ import (
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // Lanes for changes that take effect without a restart. A host that is down does not block them.

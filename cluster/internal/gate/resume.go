@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/plan"
 )
 

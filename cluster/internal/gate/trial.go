@@ -6,9 +6,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/cluster/internal/health"
+	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health"
 )
 
 // trialOf returns what a host has to store about its changes, or nil if all have passed the gate.

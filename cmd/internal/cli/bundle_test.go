@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 // runBundle runs the program.

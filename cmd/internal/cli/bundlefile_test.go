@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
+	"github.com/muster-project/muster/internal/bundle"
 )
 
 // Users have the file of a release in the working directory, and neither an environment

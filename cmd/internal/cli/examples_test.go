@@ -11,8 +11,8 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/all"
-	"github.com/muster-project/muster/phases/phasestest"
 )
 
 func TestExampleFiles(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/replica"
-	"github.com/muster-project/muster/balancer"
-	"github.com/muster-project/muster/encryption"
+	"github.com/muster-project/muster/internal/backupcopy/replica"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/pki/encryption"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/remote/sshtest"
 	"github.com/muster-project/muster/templates"
 )
 

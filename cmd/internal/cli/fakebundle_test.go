@@ -5,9 +5,9 @@ package cli
 import (
 	"testing"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
-	"github.com/muster-project/muster/phases/phasestest"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
+	"github.com/muster-project/muster/internal/testutil/phasestest"
 )
 
 // wholeBundle writes a bundle with every artifact, each tiny, and returns the

@@ -11,10 +11,10 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/version"
 )
 
 // onFakeHosts runs muster with the files of a fake fleet.

@@ -21,17 +21,17 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/muster-project/muster/agent/protocol"
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/vulnerability"
-	"github.com/muster-project/muster/internal/vulnerability/vulnerabilitytest"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/goprogram/vulnerability"
+	"github.com/muster-project/muster/internal/goprogram/vulnerability/vulnerabilitytest"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/remote/sshtest"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health/diagnose"
 )
 
 // podReaches reaches everything, unless the port 443 of the API's Service is blocked.

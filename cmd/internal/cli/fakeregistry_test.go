@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // Sign signs with the node's CA.

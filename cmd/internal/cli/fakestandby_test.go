@@ -18,11 +18,11 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/standby"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/plan/step"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // savedCopy is a backup that a host of a second site has fetched.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/nearest"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/nearest"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // finish gives a command and those below it what all have in common: folded help, examples, completion of hosts,

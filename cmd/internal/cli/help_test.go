@@ -19,7 +19,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/clustercmd"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/phases/all"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 const referenceHead = "# Commands\n\n<!-- Written from the help by `go test ./cmd/internal/cli -run TestReference -update`. -->\n\n" +

@@ -29,10 +29,10 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/labcmd"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/cli/statuscmd"
-	"github.com/muster-project/muster/internal/buildinfo"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
-	"github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
+	"github.com/muster-project/muster/internal/version"
+	"github.com/muster-project/muster/internal/version/buildinfo"
 )
 
 // gcPercent keeps the heap small. Most of it is connections to hosts, which stay to the end, and Go's default

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 func TestMain(m *testing.M) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/muster-project/muster/internal/screen/screentest"
+	"github.com/muster-project/muster/internal/text/screen/screentest"
 )
 
 // windowKey is the key of a script's window among its values.

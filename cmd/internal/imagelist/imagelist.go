@@ -16,10 +16,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/sops"
-	"github.com/muster-project/muster/internal/textfile"
+	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes/objects"
 )
 
 // Of returns the images as the objects name them, with repetitions. It renders charts with the helm in $PATH.

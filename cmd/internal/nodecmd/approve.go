@@ -11,20 +11,20 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/agent/approver"
-	"github.com/muster-project/muster/cmd/internal/nodecmd/contact"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/daemon/approver"
+	"github.com/muster-project/muster/internal/daemon/contact"
+	"github.com/muster-project/muster/internal/units"
 )
 
 // approve runs as a service on control-plane hosts, for kubelets rotate their
 // serving certificates as long as the cluster lives.
 func approve(ctx context.Context, args []string, _ io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("approve", flag.ContinueOnError)
-	server := flags.String("server", fmt.Sprintf("https://127.0.0.1:%d", services.APIPort), "API server")
+	server := flags.String("server", fmt.Sprintf("https://127.0.0.1:%d", units.APIPort), "API server")
 	cert := flags.String("cert", agent.PKIDir+"/approver.crt", "client certificate")
 	key := flags.String("key", agent.PKIDir+"/approver.key", "its key")
 	if err := flags.Parse(args); err != nil {

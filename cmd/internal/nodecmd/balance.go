@@ -8,9 +8,9 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/muster-project/muster/balancer"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -10,8 +10,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/muster-project/muster/agent/reconciler"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/daemon/reconciler"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -9,9 +9,9 @@ import (
 	"log"
 	"time"
 
-	"github.com/muster-project/muster/agent/imageguard"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/daemon/imageguard"
 	"github.com/muster-project/muster/templates"
 )
 

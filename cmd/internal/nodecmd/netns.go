@@ -11,8 +11,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/muster-project/muster/diagnose/pod"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/diagnose/pod"
 )
 
 // netns runs a program of the host in the network of a pod, or captures its packets if there is

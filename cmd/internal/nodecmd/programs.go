@@ -10,8 +10,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/agent/host"
 )
 
 // programs prints what it can read, also beside an error.

@@ -9,15 +9,15 @@ import (
 	"log"
 	"time"
 
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
 
-	"github.com/muster-project/muster/agent/reconciler"
-	"github.com/muster-project/muster/agent/shutdown"
-	"github.com/muster-project/muster/cmd/internal/nodecmd/liveness"
-	"github.com/muster-project/muster/cmd/internal/nodecmd/lowdisk"
+	"github.com/muster-project/muster/internal/daemon/liveness"
+	"github.com/muster-project/muster/internal/daemon/lowdisk"
+	"github.com/muster-project/muster/internal/daemon/reconciler"
+	"github.com/muster-project/muster/internal/daemon/shutdown"
+	"github.com/muster-project/muster/internal/daemon/underlay"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/underlay"
 )
 
 // reconcile runs as a service on every node.

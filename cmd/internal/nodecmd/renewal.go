@@ -14,10 +14,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -34,7 +34,7 @@ func sign(ctx context.Context, args []string, _ io.Reader, out io.Writer) error 
 	}
 	h := &host.Host{Root: "/", Now: time.Now}
 	s := renewal.Signer{
-		Host: h, Logf: log.New(out, "", 0).Printf, RevocationsOf: renewal.RevocationsOf(h, fmt.Sprintf("https://127.0.0.1:%d", services.APIPort)),
+		Host: h, Logf: log.New(out, "", 0).Printf, RevocationsOf: renewal.RevocationsOf(h, fmt.Sprintf("https://127.0.0.1:%d", units.APIPort)),
 	}
 	return s.Serve(ctx, listener)
 }

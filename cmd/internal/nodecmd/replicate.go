@@ -11,10 +11,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/replica"
-	"github.com/muster-project/muster/host"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/backupcopy/replica"
+	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/templates"
 )
 

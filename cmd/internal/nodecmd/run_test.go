@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/agent/protocol"
-	"github.com/muster-project/muster/internal/golden"
-	buildversion "github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	buildversion "github.com/muster-project/muster/internal/version"
 )
 
 func TestCNIConfig(t *testing.T) {

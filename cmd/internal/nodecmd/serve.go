@@ -11,13 +11,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/agent/peer"
-	"github.com/muster-project/muster/agent/protocol"
-	buildversion "github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/peer"
+	"github.com/muster-project/muster/internal/agent/protocol"
+	buildversion "github.com/muster-project/muster/internal/version"
 )
 
 // serve answers calls until the other end hangs up. With an error it returns

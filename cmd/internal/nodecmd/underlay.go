@@ -12,18 +12,18 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/daemon/underlay"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/underlay"
 )
 
 // addresses runs as a service on control planes.
 func addresses(ctx context.Context, args []string, _ io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("addresses", flag.ContinueOnError)
-	server := flags.String("server", fmt.Sprintf("https://127.0.0.1:%d", services.APIPort), "API server")
+	server := flags.String("server", fmt.Sprintf("https://127.0.0.1:%d", units.APIPort), "API server")
 	path := flags.String("config", templates.UnderlayPath, "file with the addresses")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -16,11 +16,11 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/muster-project/muster/agent"
-	"github.com/muster-project/muster/pki"
-	"github.com/muster-project/muster/services"
+	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/daemon/vip"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
-	"github.com/muster-project/muster/vip"
 )
 
 // vipCommand keeps the API's addresses on one of the control planes, and runs as a
@@ -42,7 +42,7 @@ func vipCommand(ctx context.Context, args []string, _ io.Reader, out io.Writer) 
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	go func() { <-hangup; restart(vip.ErrRestart) }()
-	kernel, nat := vip.Linux{Own: own}, vip.NAT{Port: services.APIPort}
+	kernel, nat := vip.Linux{Own: own}, vip.NAT{Port: units.APIPort}
 	resume, err := kernel.Holds(config.Addresses)
 	if err == nil && !resume { // it has some of them if one was added to the configuration
 		err = kernel.Release(config.Addresses)
@@ -57,7 +57,7 @@ func vipCommand(ctx context.Context, args []string, _ io.Reader, out io.Writer) 
 	instance := vip.Instance{
 		Host: config.Host, Addresses: config.Addresses, Port: templates.VIPPort,
 		Local:    netip.AddrFrom4([4]byte{127, 0, 0, 1}),
-		Identity: identity, Kernel: kernel, Health: vip.NewServers(services.APIPort, identity.Roots),
+		Identity: identity, Kernel: kernel, Health: vip.NewServers(units.APIPort, identity.Roots),
 		Forwarder: nat, Resume: resume,
 		Logf: log.New(out, "", 0).Printf,
 	}

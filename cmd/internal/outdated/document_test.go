@@ -38,7 +38,7 @@ func documented(t *testing.T) map[string]row {
 	return rows
 }
 
-// The table has what go.mod files pin. TestCatalogueVersionsArePinned in bundle/build
+// The table has what go.mod files pin. TestCatalogueVersionsArePinned in internal/bundle/build
 // compares these with what is built.
 func TestDocumentedVersions(t *testing.T) {
 	pins, err := readPins(tree)
@@ -59,7 +59,7 @@ func TestDocumentedVersions(t *testing.T) {
 			t.Errorf("docs/versions.md has %+v for %s, want %+v", rows[p.name], p.name, want)
 		}
 	}
-	if source, err := os.ReadFile(filepath.Join(tree, "bundle/build/internal/pause/main.go")); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
+	if source, err := os.ReadFile(filepath.Join(tree, "internal/bundle/build/internal/pause/main.go")); err != nil || !strings.Contains(string(source), "pause "+rows["pause"].version+" ") {
 		t.Errorf("docs/versions.md: pause %s: %v", rows["pause"].version, err)
 	}
 	if minors == 0 || len(rows) < 7 {
@@ -88,8 +88,8 @@ func TestVersionsMatch(t *testing.T) {
 		modules []string // each in the go.mod of muster
 		other   string   // the first of them in this file too
 	}{
-		{[]string{etcd + "server/v3", etcd + "api/v3", etcd + "client/pkg/v3", etcd + "client/v3", etcd + "etcdutl/v3", etcd + "pkg/v3"}, "bundle/modules/etcd/go.mod"},
-		{[]string{containerd}, "bundle/modules/containerd/go.mod"},
+		{[]string{etcd + "server/v3", etcd + "api/v3", etcd + "client/pkg/v3", etcd + "client/v3", etcd + "etcdutl/v3", etcd + "pkg/v3"}, "internal/bundle/modules/etcd/go.mod"},
+		{[]string{containerd}, "internal/bundle/modules/containerd/go.mod"},
 	} {
 		want := versionOf(t, same.other, same.modules[0])
 		for _, m := range same.modules {

@@ -2,7 +2,7 @@
 
 // Command outdated prints for each program that muster installs, and for each module that it
 // imports, the pinned version, the newest patch release and the newest release, and then
-// which pinned versions have known vulnerabilities. `make outdated` runs it. Package bundle/build
+// which pinned versions have known vulnerabilities. `make outdated` runs it. Package internal/bundle/build
 // explains what has to be raised together.
 //
 // It needs a module proxy ($GOPROXY) and the Go vulnerability database ($GOVULNDB). The exit
@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/goprogram"
-	"github.com/muster-project/muster/internal/vulnerability"
+	"github.com/muster-project/muster/internal/goprogram/vulnerability"
 )
 
 func main() {

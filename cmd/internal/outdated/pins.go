@@ -18,7 +18,7 @@ const muster = "github.com/muster-project/muster"
 
 // pinned are the modules that one go.mod pins.
 type pinned struct {
-	name    string // of what is built: muster, or the directory below bundle/modules
+	name    string // of what is built: muster, or the directory below internal/bundle/modules
 	file    string // the go.mod, from the top of the tree
 	modules []module
 }
@@ -33,12 +33,12 @@ type module struct {
 // readPins returns what is pinned for the programs that muster installs, and then the
 // modules that muster itself imports.
 func readPins(root string) ([]pinned, error) {
-	files, err := filepath.Glob(filepath.Join(root, "bundle", "modules", "*", "go.mod"))
+	files, err := filepath.Glob(filepath.Join(root, "internal", "bundle", "modules", "*", "go.mod"))
 	if err != nil {
 		return nil, err
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("%s has no bundle/modules: name the top of muster's source tree with -root", root)
+		return nil, fmt.Errorf("%s has no internal/bundle/modules: name the top of muster's source tree with -root", root)
 	}
 	var all []pinned
 	for _, file := range append(files, filepath.Join(root, "go.mod")) {

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/cmd/internal/poolscmd/installer"
-	"github.com/muster-project/muster/cmd/internal/poolscmd/keeper"
-	"github.com/muster-project/muster/cmd/internal/poolscmd/store"
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/installer"
+	"github.com/muster-project/muster/internal/workerpool/keeper"
+	"github.com/muster-project/muster/internal/workerpool/store"
 )
 
 // leadership runs the keepers while this control plane holds the Lease.
@@ -32,7 +32,7 @@ type leadership struct {
 const renewWithin = store.LeaseDuration * 2 / 3
 
 // tick renews or takes the Lease, and wakes the keepers of pools that an operator or cluster-autoscaler has changed.
-func (l *leadership) tick(ctx context.Context, records pools.Records) error {
+func (l *leadership) tick(ctx context.Context, records workerpool.Records) error {
 	asked := time.Now()
 	limited, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
@@ -55,7 +55,7 @@ func (l *leadership) tick(ctx context.Context, records pools.Records) error {
 	l.expiry.Reset(time.Until(asked.Add(renewWithin)))
 	for name, wake := range l.wake {
 		r := records.Pools[name]
-		order := fmt.Sprint(records.Paused, r.Size, len(r.Where(pools.Member.Wanted)))
+		order := fmt.Sprint(records.Paused, r.Size, len(r.Where(workerpool.Member.Wanted)))
 		if order != l.orders[name] && len(wake) == 0 {
 			wake <- struct{}{}
 		}

@@ -25,14 +25,14 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/muster-project/muster/cmd/internal/poolscmd/autoscaler"
-	"github.com/muster-project/muster/cmd/internal/poolscmd/installer"
-	"github.com/muster-project/muster/cmd/internal/poolscmd/store"
-	"github.com/muster-project/muster/host"
-	"github.com/muster-project/muster/host/local"
-	"github.com/muster-project/muster/internal/atomicfile"
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/pools"
+	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/autoscaler"
+	"github.com/muster-project/muster/internal/workerpool/installer"
+	"github.com/muster-project/muster/internal/workerpool/store"
 )
 
 const (
@@ -66,8 +66,8 @@ func Main() int {
 }
 
 // report writes the state of the service, and resets systemd's watchdog.
-func report(all []pools.Status, failed error) {
-	r := pools.Report{Checked: time.Now(), Pools: map[string]pools.Counts{}}
+func report(all []workerpool.Status, failed error) {
+	r := workerpool.Report{Checked: time.Now(), Pools: map[string]workerpool.Counts{}}
 	if failed != nil {
 		r.Error = failed.Error()
 	}
@@ -76,7 +76,7 @@ func report(all []pools.Status, failed error) {
 	}
 	text, err := json.Marshal(r)
 	_, unsent := daemon.SdNotify(false, daemon.SdNotifyWatchdog)
-	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(pools.ReportPath), 0o755), atomicfile.Write(pools.ReportPath, 0o644, text), unsent); err != nil {
+	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(workerpool.ReportPath), 0o755), atomicfile.Write(workerpool.ReportPath, 0o644, text), unsent); err != nil {
 		slog.Error("the report is not written", "error", err)
 	}
 }
@@ -87,7 +87,7 @@ type service struct {
 	installer *installer.Installer
 
 	copied   string // the version of the records in pools.CopyPath
-	records  atomic.Pointer[pools.Records]
+	records  atomic.Pointer[workerpool.Records]
 	unsynced atomic.Pointer[error]
 }
 
@@ -111,7 +111,7 @@ func (s *service) run(ctx context.Context) error {
 	slog.Info("the revision is loaded", "kubernetes", inv.Kubernetes, "pools", len(inv.Pools))
 	for ctx.Err() == nil && !s.installer.Outdated() {
 		records, err := s.read(ctx)
-		var all []pools.Status
+		var all []workerpool.Status
 		if records.Version != "" {
 			all = records.Status(inv)
 			s.records.Store(&records)
@@ -126,13 +126,13 @@ func (s *service) run(ctx context.Context) error {
 }
 
 // read returns the records, and keeps their copy current. Deleted records return from the copy, paused, because it may be old.
-func (s *service) read(ctx context.Context) (pools.Records, error) {
+func (s *service) read(ctx context.Context) (workerpool.Records, error) {
 	ctx, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
 	records, err := s.store.Read(ctx)
 	if host.IsNotFound(err) {
-		text, _ := os.ReadFile(pools.CopyPath) // a new cluster has none
-		if saved, invalid := pools.Decode(text); invalid == nil {
+		text, _ := os.ReadFile(workerpool.CopyPath) // a new cluster has none
+		if saved, invalid := workerpool.Decode(text); invalid == nil {
 			saved.Paused = "their records were deleted, and were restored from the copy on " + s.installer.Self
 			err = errors.Join(err, s.store.Create(ctx, saved))
 		}
@@ -142,7 +142,7 @@ func (s *service) read(ctx context.Context) (pools.Records, error) {
 	}
 	text, err := records.Encode()
 	if err == nil {
-		err = atomicfile.Write(pools.CopyPath, 0o600, text)
+		err = atomicfile.Write(workerpool.CopyPath, 0o600, text)
 	}
 	if err == nil {
 		s.copied = records.Version
@@ -173,12 +173,12 @@ func (s *service) keepInSync(ctx context.Context) {
 }
 
 // membership returns a list that changes when Sync has work to do.
-func membership(records pools.Records) []string {
+func membership(records workerpool.Records) []string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(records.Pools)) {
 		r := records.Pools[name]
 		all = append(all, fmt.Sprint(name, r.Departures))
-		for _, m := range r.Where(pools.Member.Serves) {
+		for _, m := range r.Where(workerpool.Member.Serves) {
 			all = append(all, m.Name)
 		}
 	}

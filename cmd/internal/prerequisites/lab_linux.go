@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/muster-project/muster/internal/computer"
+	"github.com/muster-project/muster/internal/system/computer"
 )
 
 // What a cluster of three machines needs.

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/computer"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/system/computer"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // groups has the Debian packages of the groups other than lab and bundle.

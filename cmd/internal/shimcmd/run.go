@@ -14,11 +14,11 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/muster-project/muster/shim/daemon"
-	"github.com/muster-project/muster/shim/launch"
-	"github.com/muster-project/muster/shim/supervisor"
-	"github.com/muster-project/muster/shim/task"
-	"github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/daemon/shim/daemon"
+	"github.com/muster-project/muster/internal/daemon/shim/launch"
+	"github.com/muster-project/muster/internal/daemon/shim/supervisor"
+	"github.com/muster-project/muster/internal/daemon/shim/task"
+	"github.com/muster-project/muster/internal/version"
 )
 
 const usage = `containerd calls this program with -namespace, -id and start or delete.

@@ -20,10 +20,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 	stats "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
-	"github.com/muster-project/muster/addons/catalogue"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/lab"
 )
 
 func measure(ctx context.Context, o options, progress io.Writer) (all []result, err error) {

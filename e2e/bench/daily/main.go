@@ -18,7 +18,7 @@ import (
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 func main() { os.Exit(program.Main("daily", run)) }

@@ -19,9 +19,9 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/fakefleet"
-	"github.com/muster-project/muster/remote/sshtest"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
 
 // The commands that are measured.

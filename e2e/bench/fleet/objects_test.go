@@ -14,9 +14,9 @@ import (
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/kube/kubetest"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 func must(b *testing.B, err error) {

@@ -20,9 +20,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-project/muster/addons"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 

@@ -18,8 +18,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/lab"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/pki"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -36,7 +36,7 @@ func buildRack(ctx context.Context, to string) error {
 	release := kubernetes.Newest()
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v"+release.Version,
 		"-o", to, filepath.Join(root, "e2e/bench/hollow/rack/main.go"))
-	build.Dir, build.Env = filepath.Join(root, "bundle/modules/kubernetes-"+release.Minor()), append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir, build.Env = filepath.Join(root, "internal/bundle/modules/kubernetes-"+release.Minor()), append(os.Environ(), "CGO_ENABLED=0")
 	_, err = program.Output(build)
 	return err
 }

@@ -14,9 +14,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/kubeadm"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // Side is one of two clusters that are compared: a control plane and two workers.

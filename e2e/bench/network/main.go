@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 )
 
 func main() { os.Exit(program.Main("network", run)) }

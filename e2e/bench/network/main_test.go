@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose/connectivity"
 	"github.com/muster-project/muster/e2e/bench/document"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 )
 
 func TestRender(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // network is a pod network, with its line in the inventory and the MTU of its pods.

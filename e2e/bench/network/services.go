@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
-	"github.com/muster-project/muster/etcd/etcdtest"
+	"github.com/muster-project/muster/internal/daemon/etcd/etcdtest"
 	"github.com/muster-project/muster/templates"
 )
 

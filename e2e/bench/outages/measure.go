@@ -13,9 +13,9 @@ import (
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/kubeadm"
 	"github.com/muster-project/muster/e2e/outage"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/outage"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/lab"
 )
 
 const (

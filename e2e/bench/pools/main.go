@@ -19,10 +19,10 @@ import (
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/program"
+	"github.com/muster-project/muster/internal/credentials/sshkey"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/sshkey"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/workerpool"
 )
 
 func main() { os.Exit(program.Main("pools", run)) }
@@ -101,26 +101,26 @@ func (b *bench) join(ctx context.Context) error {
 }
 
 func (b *bench) scale(ctx context.Context) error {
-	if err := b.scaleUntil(ctx, "1", func(r pools.Record) bool { return len(r.Members) == 1 }); err != nil {
+	if err := b.scaleUntil(ctx, "1", func(r workerpool.Record) bool { return len(r.Members) == 1 }); err != nil {
 		return err
 	}
 	begun := time.Now()
-	if err := b.await(ctx, func(r pools.Record) bool { return len(r.In(pools.Ready)) == 1 }); err != nil {
+	if err := b.await(ctx, func(r workerpool.Record) bool { return len(r.In(workerpool.Ready)) == 1 }); err != nil {
 		return err
 	}
 	b.scaled = append(b.scaled, time.Since(begun))
 	defer rest(ctx)
-	return b.scaleUntil(ctx, "0", func(r pools.Record) bool { return len(r.Members) == 0 })
+	return b.scaleUntil(ctx, "0", func(r workerpool.Record) bool { return len(r.Members) == 0 })
 }
 
-func (b *bench) scaleUntil(ctx context.Context, size string, done func(pools.Record) bool) error {
+func (b *bench) scaleUntil(ctx context.Context, size string, done func(workerpool.Record) bool) error {
 	if _, err := b.Muster(ctx, "scale", "spare", size); err != nil {
 		return err
 	}
 	return b.await(ctx, done)
 }
 
-func (b *bench) await(ctx context.Context, done func(pools.Record) bool) error {
+func (b *bench) await(ctx context.Context, done func(workerpool.Record) bool) error {
 	client, err := b.Client()
 	if err != nil {
 		return err
@@ -128,11 +128,11 @@ func (b *bench) await(ctx context.Context, done func(pools.Record) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Minute)
 	defer cancel()
 	for {
-		text, err := client.RESTClient().Get().AbsPath(pools.Path).DoRaw(ctx)
+		text, err := client.RESTClient().Get().AbsPath(workerpool.Path).DoRaw(ctx)
 		if err != nil {
 			return err
 		}
-		records, err := pools.Decode(text)
+		records, err := workerpool.Decode(text)
 		if err != nil || done(records.Pools["spare"]) {
 			return err
 		}

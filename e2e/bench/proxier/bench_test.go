@@ -16,7 +16,7 @@ import (
 	"github.com/mdlayher/netlink"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestParseArguments(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 const module = "github.com/muster-project/muster"
@@ -24,7 +24,7 @@ func build(ctx context.Context, dir string) error {
 	}
 	top, send := strings.TrimSpace(string(root)), filepath.Join(dir, "send")
 	// It pins everything that kube-proxy is made of.
-	inKubernetes := filepath.Join(top, "bundle", "modules", "kubernetes-"+kubernetes.Newest().Minor())
+	inKubernetes := filepath.Join(top, "internal", "bundle", "modules", "kubernetes-"+kubernetes.Newest().Minor())
 	// As Kubernetes' own release is built.
 	var version []string
 	for _, pkg := range []string{"k8s.io/component-base/version", "k8s.io/client-go/pkg/version"} {

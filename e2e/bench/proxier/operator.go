@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 // options are the command line.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 // withLoad runs f as the client of a site in which no proxy has written rules.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 //go:embed files/traffic.md.tmpl

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/shim/api"
-	"github.com/muster-project/muster/shim/shimtest"
-	"github.com/muster-project/muster/shim/wire"
+	"github.com/muster-project/muster/internal/daemon/shim/api"
+	"github.com/muster-project/muster/internal/daemon/shim/shimtest"
+	"github.com/muster-project/muster/internal/daemon/shim/wire"
 )
 
 // contender is a shim in one of its modes.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/shim/shimtest"
+	"github.com/muster-project/muster/internal/daemon/shim/shimtest"
 )
 
 func main() { os.Exit(program.Main("bench", run)) }

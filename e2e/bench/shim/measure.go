@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/shim/api"
-	"github.com/muster-project/muster/shim/cgroup"
-	"github.com/muster-project/muster/shim/shimtest"
+	"github.com/muster-project/muster/internal/daemon/shim/api"
+	"github.com/muster-project/muster/internal/daemon/shim/cgroup"
+	"github.com/muster-project/muster/internal/daemon/shim/shimtest"
 )
 
 // result is what was found of one contender.

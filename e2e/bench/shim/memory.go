@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-project/muster/e2e/bench/document"
-	"github.com/muster-project/muster/shim/api"
-	"github.com/muster-project/muster/shim/shimtest"
+	"github.com/muster-project/muster/internal/daemon/shim/api"
+	"github.com/muster-project/muster/internal/daemon/shim/shimtest"
 )
 
 // usage is what a contender's processes take.

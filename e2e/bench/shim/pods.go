@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/shim/shimtest"
+	"github.com/muster-project/muster/internal/daemon/shim/shimtest"
 )
 
 // startPod starts a sandbox and a container with output fifos, as Kubernetes has them. It returns those that

@@ -8,11 +8,11 @@ import (
 	"io"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
 	"github.com/muster-project/muster/e2e/kubeadm"
-	"github.com/muster-project/muster/kubernetes"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/lab"
 )
 
 var nodes = []string{"cp-1", "w-1", "w-2"}

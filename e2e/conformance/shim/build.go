@@ -57,7 +57,7 @@ func (p place) build(ctx context.Context) error {
 	module := filepath.Join(root, "e2e", "conformance", "shim", "suite")
 	builds := [][]string{
 		{root, "build", "-o", p.program("containerd-shim-muster-v2"), "./cmd/containerd-shim-muster-v2"},
-		{filepath.Join(root, "bundle", "modules", "cni-plugins"), "build", "-o", filepath.Join(p.dir, "bin") + "/", "tool"},
+		{filepath.Join(root, "internal", "bundle", "modules", "cni-plugins"), "build", "-o", filepath.Join(p.dir, "bin") + "/", "tool"},
 	}
 	// Programs that fail on demand.
 	for _, name := range []string{"runc-fp", "containerd-shim-runc-fp-v1", "cni-bridge-fp", "loopback-v2"} {

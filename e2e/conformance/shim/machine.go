@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/e2e/program"
-	"github.com/muster-project/muster/lab"
+	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/remote"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/lab/orders"
+	"github.com/muster-project/muster/internal/lab/orders"
 )
 
 const (

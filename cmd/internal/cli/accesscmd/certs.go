@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/templates"
 )
 

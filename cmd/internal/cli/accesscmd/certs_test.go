@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintCertificates(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/kubeconfig"
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
 )
 
 type kubeconfigOptions struct {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/kubeconfig"
-	"github.com/muster-project/muster/pki"
+	"github.com/muster-project/muster/internal/kube/kubeconfig"
+	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/remote"
 )
 

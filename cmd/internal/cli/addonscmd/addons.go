@@ -16,13 +16,13 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/addons/catalogue"
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/addons"
 )

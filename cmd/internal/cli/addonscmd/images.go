@@ -17,9 +17,9 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/images"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/image"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -86,7 +86,7 @@ func (o *imagesPushOptions) run(ctx context.Context, c *session.Session, args []
 }
 
 // push pushes all images of a file, or one of a registry.
-func (p pushFlags) push(ctx context.Context, s console.Streams, to images.Registry, arg string) error {
+func (p pushFlags) push(ctx context.Context, s console.Streams, to image.Registry, arg string) error {
 	all, remove, err := p.find(ctx, s.In, arg)
 	if err != nil {
 		return err
@@ -100,21 +100,21 @@ func (p pushFlags) push(ctx context.Context, s console.Streams, to images.Regist
 	return nil
 }
 
-func (p pushFlags) find(ctx context.Context, in io.Reader, arg string) (all []images.Image, remove func(), err error) {
+func (p pushFlags) find(ctx context.Context, in io.Reader, arg string) (all []image.Image, remove func(), err error) {
 	if arg == "-" {
 		return p.read(in)
 	}
-	all, remove, err = images.Open(arg, p.name)
+	all, remove, err = image.Open(arg, p.name)
 	isPath := strings.HasPrefix(arg, ".") || strings.HasPrefix(arg, "/") || strings.HasSuffix(arg, ".tar") || strings.HasSuffix(arg, "gz")
 	if !errors.Is(err, fs.ErrNotExist) || isPath {
 		return all, remove, err
 	}
-	one, err := images.Fetch(ctx, arg, p.name, p.platforms)
-	return []images.Image{one}, func() {}, err
+	one, err := image.Fetch(ctx, arg, p.name, p.platforms)
+	return []image.Image{one}, func() {}, err
 }
 
 // read copies an archive to a file first, because it is read more than once.
-func (p pushFlags) read(in io.Reader) (all []images.Image, remove func(), err error) {
+func (p pushFlags) read(in io.Reader) (all []image.Image, remove func(), err error) {
 	f, err := os.CreateTemp("", "muster-images-")
 	if err != nil {
 		return nil, nil, err
@@ -125,7 +125,7 @@ func (p pushFlags) read(in io.Reader) (all []images.Image, remove func(), err er
 		removeFile()
 		return nil, nil, fmt.Errorf("copy standard input to %s: %w", f.Name(), err)
 	}
-	all, remove, err = images.Open(f.Name(), p.name)
+	all, remove, err = image.Open(f.Name(), p.name)
 	if err != nil {
 		removeFile()
 		return nil, nil, err
@@ -133,7 +133,7 @@ func (p pushFlags) read(in io.Reader) (all []images.Image, remove func(), err er
 	return all, func() { remove(); removeFile() }, nil
 }
 
-func (p pushFlags) pushOne(ctx context.Context, s console.Streams, to images.Registry, i images.Image) error {
+func (p pushFlags) pushOne(ctx context.Context, s console.Streams, to image.Registry, i image.Image) error {
 	name := to.Host + "/" + i.Name
 	var done, all atomic.Int64
 	stop := func() {}
@@ -185,8 +185,8 @@ func (o *imagesListOptions) run(ctx context.Context, c *session.Session, _ []str
 
 // imageList is `muster images list -o json`.
 type imageList struct {
-	Schema string          `json:"schema"`
-	Images []images.Listed `json:"images"`
+	Schema string         `json:"schema"`
+	Images []image.Listed `json:"images"`
 }
 
 func printImages(out io.Writer, all imageList) error {

@@ -12,17 +12,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/imagelist"
-	"github.com/muster-project/muster/images"
-	"github.com/muster-project/muster/internal/atomicfile"
-	"github.com/muster-project/muster/internal/imagearchive"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/image"
+	"github.com/muster-project/muster/internal/image/imagearchive"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 )
 
 type imagesSaveOptions struct {
@@ -113,7 +113,7 @@ func hostArchitectures(ctx context.Context, s console.Streams, inv inventory.Inv
 	if err != nil {
 		return nil, err
 	}
-	hosts := pool.Pool{Inventory: inv, Guest: true, SSH: login}
+	hosts := hostconn.Pool{Inventory: inv, Guest: true, SSH: login}
 	defer hosts.Close()
 	return hosts.Architectures(ctx)
 }
@@ -125,7 +125,7 @@ func (o *imagesSaveOptions) save(ctx context.Context, s console.Streams, names [
 		return err
 	}
 	defer f.Discard()
-	err = images.Save(ctx, f, names, o.architectures, func(image string, has []string) {
+	err = image.Save(ctx, f, names, o.architectures, func(image string, has []string) {
 		s.Notef("%s: saved for %s", image, strings.Join(has, ", "))
 		for _, arch := range o.architectures {
 			if !slices.Contains(has, arch) {

@@ -21,9 +21,9 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/cmdline"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // NewBackupCommand returns the command backup.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/backup/standby"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
 

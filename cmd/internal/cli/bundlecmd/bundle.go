@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/bundles"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // NewBundleCommand is `muster bundle`: everything that gets installed, in one

@@ -15,14 +15,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/bundles"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 // bundleChoice has the flags with which commands about bundles choose one.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/cmdline"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 // clientPages are the programs for the operator's computer, each with the page of its project

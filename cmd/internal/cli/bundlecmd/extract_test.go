@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/bundletest"
-	"github.com/muster-project/muster/kubernetes"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
 var linuxAMD64, linuxARM64, macOS = platform{"linux", "amd64"}, platform{"linux", "arm64"}, platform{"darwin", "arm64"}

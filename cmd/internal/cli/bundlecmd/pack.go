@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/bundles"
 )
 
 // repairHint returns what to do about a damaged bundle.

@@ -12,15 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/bundles"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/bundle/download"
 	"github.com/muster-project/muster/internal/cmdline"
-	"github.com/muster-project/muster/internal/download"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/kubernetes"
 )
 
 type bundlePatchOptions struct {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/build"
-	"github.com/muster-project/muster/bundle/bundletest"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/bundletest"
 )
 
 // writeBundle writes a bundle that has only Kubernetes and runc.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/bundle/sbom"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/version"
+	"github.com/muster-project/muster/internal/bundle/sbom"
+	"github.com/muster-project/muster/internal/version"
 )
 
 type bundleSBOMOptions struct{ choice *bundleChoice }

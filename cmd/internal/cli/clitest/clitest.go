@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

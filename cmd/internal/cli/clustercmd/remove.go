@@ -13,7 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -21,11 +21,11 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/cmdline"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/system/userdir"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 type rollingOptions struct {

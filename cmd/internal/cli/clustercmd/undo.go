@@ -12,7 +12,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
 )

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // terminalPath is the operator's terminal, whatever the standard streams are.

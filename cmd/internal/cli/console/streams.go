@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 )
 
 // Streams are what a command reads and writes. Results go to out, progress

@@ -8,8 +8,8 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintBench(t *testing.T) {

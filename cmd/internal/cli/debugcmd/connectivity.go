@@ -18,9 +18,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // NewTestCommand returns the command test.

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/connectivity"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 // reachedAll returns nodes that have reached each other by both families.

@@ -19,10 +19,10 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/diagnose/stuck"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // NewDiagnoseCommand returns the command diagnose.

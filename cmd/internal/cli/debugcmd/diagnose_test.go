@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/diagnose/stuck"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintService(t *testing.T) {

@@ -14,15 +14,15 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/diagnose/objects"
-	"github.com/muster-project/muster/diagnose/service"
-	"github.com/muster-project/muster/diagnose/stuck"
-	"github.com/muster-project/muster/internal/nearest"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/text/nearest"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
-	"github.com/muster-project/muster/upgrade"
+	"github.com/muster-project/muster/phases/upgrade"
 )
 
 // NewExplainCommand returns the command explain.

@@ -16,10 +16,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster/support"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/support"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 type supportOptions struct {

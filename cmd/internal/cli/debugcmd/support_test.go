@@ -7,9 +7,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/muster-project/muster/cluster/support"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/health/support"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintSupport(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/backupcmd"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/etcd"
+	"github.com/muster-project/muster/internal/daemon/etcd"
 )
 
 // NewEtcdCommand returns the command etcd.

@@ -17,8 +17,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/cmdline"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/userdir"
+	"github.com/muster-project/muster/internal/system/userdir"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // fleetApplyOptions are those of `muster fleet apply`.

@@ -11,12 +11,12 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/agent/renewal"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/accesscmd"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/daemon/renewal"
 )
 
 type fleetCertsOptions struct{ fleetFlags }

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // reportedError is an error of a cluster that the report of a command has already.

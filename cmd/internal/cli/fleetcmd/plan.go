@@ -18,8 +18,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

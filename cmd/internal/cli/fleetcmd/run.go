@@ -23,8 +23,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 )
 
 // fleetRun is a run of `muster fleet apply`, and the fleet.Events of its rollout.

@@ -15,10 +15,10 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/progress"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/cmd/internal/ui"
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/ui"
 )
 
 type uiOptions struct {

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/cli/statuscmd"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 type fleetVulnerabilitiesOptions struct {

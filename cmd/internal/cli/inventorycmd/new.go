@@ -13,15 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster/machines"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/cmd/internal/machines"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/inventoryfile/draft"
+	"github.com/muster-project/muster/internal/inventoryfile/importer"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/inventory/draft"
-	"github.com/muster-project/muster/inventory/importer"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -121,12 +121,12 @@ func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, clus
 	errs := side(hosts, func(h inventory.Host) error {
 		c, err := ssh.Dial(ctx, h, options)
 		if err != nil {
-			return &pool.HostError{Host: h.Name, Err: err}
+			return &hostconn.HostError{Host: h.Name, Err: err}
 		}
 		defer c.Close()
 		m, err := machines.Read(ctx, machines.Login{User: h.SSH.User, Host: h.SSH.Host, Port: h.SSH.Port}, c)
 		if err != nil {
-			return &pool.HostError{Host: h.Name, Err: err}
+			return &hostconn.HostError{Host: h.Name, Err: err}
 		}
 		all[index[h.Name]] = m
 		return nil

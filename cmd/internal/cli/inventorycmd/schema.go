@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/inventory/schema"
+	"github.com/muster-project/muster/internal/inventoryfile/schema"
 )
 
 func newInventorySchemaCommand() *cobra.Command {

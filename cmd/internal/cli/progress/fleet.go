@@ -14,7 +14,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // Fleet shows which clusters a command is at.

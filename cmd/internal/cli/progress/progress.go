@@ -14,9 +14,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // progressLog has lines that stay and, on a terminal, a view of a state below them.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/screen"
-	"github.com/muster-project/muster/internal/screen/screentest"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/text/screen"
+	"github.com/muster-project/muster/internal/text/screen/screentest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestTaskLine(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/golden"
-	"github.com/muster-project/muster/internal/screen"
-	"github.com/muster-project/muster/internal/screen/screentest"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/text/screen"
+	"github.com/muster-project/muster/internal/text/screen/screentest"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 // fleetPlan has two tasks for each host: an install, and one that begins when

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/plan"
-	"github.com/muster-project/muster/plan/step"
 )
 
 func TestChangesOfManyHostsAreShort(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

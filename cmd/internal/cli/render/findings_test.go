@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // Issues returns each cause with its remedy and its symptoms, after an empty line.

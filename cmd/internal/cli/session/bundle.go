@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/muster-project/muster/bundle"
-	"github.com/muster-project/muster/bundle/build"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/buildinfo"
-	"github.com/muster-project/muster/internal/bundles"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/version/buildinfo"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/pool"
 	"github.com/muster-project/muster/release"
 )
 
@@ -28,7 +28,7 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 			if err != nil {
 				return err
 			}
-			hosts := pool.Pool{Inventory: inv, Guest: true, SSH: login}
+			hosts := hostconn.Pool{Inventory: inv, Guest: true, SSH: login}
 			architectures, err := hosts.Architectures(ctx)
 			_ = hosts.Close() // only read from
 			if err != nil {

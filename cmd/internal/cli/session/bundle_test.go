@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/bundle/build"
+	"github.com/muster-project/muster/internal/bundle/build"
 )
 
 func TestEventLine(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-project/muster/internal/inventoryfile"
-	"github.com/muster-project/muster/internal/mask"
+	"github.com/muster-project/muster/internal/text/mask"
 )
 
 // invocation is how a command was called. Its zero value is its key in a context.

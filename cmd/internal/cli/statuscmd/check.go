@@ -18,7 +18,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
 

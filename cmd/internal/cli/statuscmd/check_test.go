@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestReport(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // verdict is whether the cluster is healthy, and whether it would survive the loss of a

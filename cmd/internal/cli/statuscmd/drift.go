@@ -19,10 +19,10 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/atomicfile"
 	"github.com/muster-project/muster/internal/metrics"
-	"github.com/muster-project/muster/internal/prose"
-	"github.com/muster-project/muster/internal/screen"
+	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/phases/leave"
 )
 

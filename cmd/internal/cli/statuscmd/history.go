@@ -16,9 +16,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan/history"
-	"github.com/muster-project/muster/pool"
 )
 
 // historyJSON is what `muster history -o json` prints.
@@ -58,7 +58,7 @@ func showHistory(ctx context.Context, c *session.Session, id string, output cons
 	runs, unread := readRecords(ctx, c, id)
 	report := historyJSON{Schema: "muster/history/v1", Runs: runs, LeftOut: []string{}}
 	for _, e := range errtree.Flatten(unread) {
-		if failed := new(pool.HostError); errors.As(e, &failed) {
+		if failed := new(hostconn.HostError); errors.As(e, &failed) {
 			report.LeftOut = append(report.LeftOut, failed.Host)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
-	"github.com/muster-project/muster/internal/pools"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/workerpool"
 )
 
 type statusOptions struct {
@@ -64,7 +64,7 @@ func (o *statusOptions) run(ctx context.Context, c *session.Session, args []stri
 	}
 	st = st.Only(hosts)
 	for _, name := range st.Unlisted {
-		c.Warn(cmp.Or(pools.LeftOutWarning(c.Inventory, name), cluster.UnlistedWarning(name)))
+		c.Warn(cmp.Or(workerpool.LeftOutWarning(c.Inventory, name), cluster.UnlistedWarning(name)))
 	}
 	err = console.PrintAs(c.Out, o.Output, st, printStatus)
 	c.Warn(st.Backup.KeyWarning(c.WithLoginKeys(keys)))

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/balancer"
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/diagnose"
-	"github.com/muster-project/muster/etcd"
-	"github.com/muster-project/muster/internal/golden"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintStatus(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/clitest"
-	"github.com/muster-project/muster/internal/golden"
-	"github.com/muster-project/muster/internal/vulnerability"
+	"github.com/muster-project/muster/internal/goprogram/vulnerability"
+	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
 func TestPrintVulnerabilities(t *testing.T) {

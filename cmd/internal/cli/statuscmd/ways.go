@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/facts"
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 )

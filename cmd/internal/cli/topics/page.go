@@ -12,7 +12,7 @@ import (
 	extension "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/util"
 
-	"github.com/muster-project/muster/internal/prose"
+	"github.com/muster-project/muster/internal/text/prose"
 )
 
 // page turns Markdown into plain text. Only code may be wider than the terminal, so that it can be copied.

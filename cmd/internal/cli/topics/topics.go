@@ -18,7 +18,7 @@ import (
 	"github.com/yuin/goldmark/text"
 
 	"github.com/muster-project/muster/docs"
-	"github.com/muster-project/muster/internal/nearest"
+	"github.com/muster-project/muster/internal/text/nearest"
 )
 
 // Index is the topic that lists the others.

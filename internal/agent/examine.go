@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/probes"
+	"github.com/muster-project/muster/internal/step"
+)
+
+func (a *Agent) examine(ctx context.Context) diagnose.Examination {
+	return diagnose.Examination{Probes: probes.Run(ctx, a.Host), Edited: a.filesEdited() || !probes.StartAtBoot(ctx, a.Host)}
+}
+
+// filesEdited reports whether a file differs from what a step has written last.
+func (a *Agent) filesEdited() bool {
+	a.Journal.mu.Lock()
+	touched := slices.Collect(maps.Keys(a.Journal.known))
+	a.Journal.mu.Unlock()
+	return slices.ContainsFunc(touched, func(t touchKey) bool { return t.kind == step.TouchPath && step.Edited(a.Host, t.name) })
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/inventory"
+)
+
+// controlPlane asks for the nodes and for the members of etcd, each at one host that has
+// answered already.
+func (l *look) controlPlane(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	defer cancel()
+	var asked sync.WaitGroup
+	asked.Go(func() {
+		l.nodes, l.noAPI = query.Nodes(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
+	})
+	asked.Go(func() {
+		list, err := query.Etcd{Runner: l.hosts, Hosts: l.answering(inventory.Etcd)}.Members(ctx)
+		if err == nil {
+			l.status.Etcd = &list
+		}
+	})
+	asked.Go(func() { l.backups(ctx) })
+	asked.Go(func() {
+		l.servers = query.APIVersions(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
+		for _, v := range l.servers {
+			if query.Emulates(v) {
+				l.status.ReturnsTo = v.Emulated
+			}
+		}
+	})
+	asked.Wait()
+	l.status.APIServers = apiServers(l.cluster.Inventory, l.balancers)
+	if l.status.Etcd != nil {
+		s := SurvivalOf(l.cluster.Inventory, l.status.Etcd.Members, l.status.APIServers)
+		l.status.Survival = &s
+	}
+}
+
+// answering returns the hosts of a role on which the cluster is installed and that
+// answered.
+func (l *look) answering(r inventory.Role) []string {
+	var hosts []string
+	for i, h := range l.status.Hosts {
+		if h.Asked && !h.Bare() && l.cluster.Hosts[i].Has(r) {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	return hosts
+}
+
+// host returns a host's status; the inventory has the host.
+func (l *look) host(name string) *Host {
+	return &l.status.Hosts[slices.IndexFunc(l.status.Hosts, func(h Host) bool { return h.Name == name })]
+}
+
+// foundFirst adds a finding unless others, or units that do not run, explain it.
+func (h *Host) foundFirst(f *diagnose.Finding) {
+	if len(h.Findings) == 0 && len(h.Units) == 0 {
+		h.found(f)
+	}
+}
+
+// explainControlPlane adds what the members of etcd and the balancers report of each
+// host, where the host itself has not said it.
+func (l *look) explainControlPlane() {
+	if l.status.Etcd != nil {
+		for _, h := range l.cluster.WithRole(inventory.Etcd) {
+			i := slices.IndexFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return m.Name == h.Name })
+			if i < 0 {
+				l.host(h.Name).foundFirst(diagnose.NoMember())
+				continue
+			}
+			l.host(h.Name).foundFirst(diagnose.Member(l.status.Etcd.Members[i]))
+			l.host(h.Name).found(diagnose.Database(l.status.Etcd.Members[i]))
+		}
+	}
+	l.explainAPIServers()
+}
+
+// FirstCertificate returns the host whose certificate is the first to expire; ok reports
+// whether a host returned any.
+func (s Status) FirstCertificate() (first Host, ok bool) {
+	for _, h := range s.Hosts {
+		if h.CertificateEnds != nil && (!ok || h.CertificateEnds.Before(*first.CertificateEnds)) {
+			first, ok = h, true
+		}
+	}
+	return first, ok
+}

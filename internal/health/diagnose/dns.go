@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/muster-project/muster/internal/network/netprobe"
+	"github.com/muster-project/muster/internal/step"
+)
+
+// Dial opens a connection; see net.Dialer.
+type Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Lookup looks up a name at one DNS server, once, over connections of dial.
+func Lookup(ctx context.Context, dial Dial, server netip.AddrPort, name string) error {
+	addresses, err := Resolve(ctx, dial, server, name)
+	if err == nil && len(addresses) == 0 {
+		return fmt.Errorf("%s has no address", name)
+	}
+	return err
+}
+
+// Resolve returns the addresses that one DNS server has for a name, over connections of dial.
+func Resolve(ctx context.Context, dial Dial, server netip.AddrPort, name string) ([]netip.Addr, error) {
+	addresses, err := netprobe.Resolver(dial, server).LookupNetIP(ctx, "ip", name)
+	for i, a := range addresses {
+		addresses[i] = a.Unmap()
+	}
+	return addresses, err
+}
+
+// dnsPort is the port of CoreDNS' pods and of their Service.
+const dnsPort = 53
+
+// servers looks up the name at each pod of CoreDNS.
+func (h prober) servers(c step.Resolves) link {
+	return func(ctx context.Context) *Finding {
+		pods, err := h.podsOf(ctx, c.As, "kube-system", "coredns")
+		if err != nil {
+			return nil // the previous link has checked this
+		}
+		for _, p := range pods {
+			ip, err := netip.ParseAddr(p.Status.PodIP)
+			if err != nil {
+				continue
+			}
+			if err := Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
+				return found("dns-pod", fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err)))
+			}
+		}
+		return nil
+	}
+}
+
+// service looks up the name at the DNS Service, whose pods have just answered.
+func (h prober) service(c step.Resolves) link {
+	return func(ctx context.Context) *Finding {
+		if err := Lookup(ctx, (&net.Dialer{}).DialContext, c.Server, c.Name); err != nil {
+			return found("dns-service", fmt.Sprintf("CoreDNS answers at its pods' addresses and not at %s: %s", c.Server, reason(ctx, err)),
+				h.log(ctx, "muster-proxier.service")...)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases"
+)
+
+// Hosts is what Look asks; *pool.Pool is one.
+type Hosts interface {
+	query.Runner
+	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
+	PodReaches(ctx context.Context, host string, aims diagnose.Aims) (diagnose.Reached, error)
+	EndPod(ctx context.Context, host string) error
+	Await(ctx context.Context, host string, c step.Condition) (*step.Event, error)
+}
+
+// Sources are the evidence that only the workflows can provide.
+type Sources struct {
+	// Mark returns an error if a machine is not the host that the inventory claims.
+	Mark func(ctx context.Context, host string) error
+	// Differences returns findings about drift, and about failed runs on the named hosts. It may be nil.
+	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
+	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
+	Objects func(map[string]facts.Facts) []string
+	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests can
+	// then take minutes, because they wait for timeouts. It may be nil.
+	Early func(host string, f diagnose.Finding)
+}
+
+const (
+	// peersTried is how many other nodes each node tries: all in small clusters,
+	// and in large ones enough for each to be tried by as many.
+	peersTried = 10
+)
+
+// look is one look at a cluster.
+type look struct {
+	hosts   Hosts
+	sources Sources
+	cluster phases.Cluster
+	status  Status
+	pods    []diagnose.Pod // by host, of those that started
+	created APIPods
+	nodes   map[string]diagnose.Node
+	noAPI   error                       // why there are no nodes
+	servers map[string]query.APIVersion // by host, of those that answer
+	// balancers are the API servers as each host's balancer sees them.
+	balancers [][]balancer.ServerStatus
+	examined  []diagnose.Examination // by host, with the probes that other hosts take part in
+	facts     map[string]facts.Facts
+	// writer is the control plane that creates the objects of tests. If it is empty, pods are started without the API.
+	writer string
+	// peer is a node that is not tested itself. It may be empty.
+	peer string
+}
+
+func newLook(inv inventory.Inventory, hosts Hosts) *look {
+	n := len(inv.Hosts)
+	l := &look{
+		hosts: hosts, cluster: phases.Cluster{Inventory: inv}, status: Status{Schema: "muster/status/v1", Cluster: inv.Cluster},
+		pods: make([]diagnose.Pod, n), balancers: make([][]balancer.ServerStatus, n), examined: make([]diagnose.Examination, n),
+	}
+	for i, h := range inv.Hosts {
+		st := Host{Name: h.Name, Address: h.Address.String(), Node: "-", Units: []string{}, Findings: []diagnose.Finding{}}
+		for _, r := range h.Roles {
+			st.Roles = append(st.Roles, string(r))
+		}
+		l.status.Hosts = append(l.status.Hosts, st)
+		l.examined[i].Probes = diagnose.Probes{}
+	}
+	return l
+}
+
+// Look asks all hosts side by side how they are, and tries from a pod on each
+// node what users need. Nothing of it stays. A host that does not answer
+// delays the others only for a short time.
+func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Sources) (Status, error) {
+	l := newLook(inv, hosts)
+	l.sources = from
+	aims, err := Aims(l.cluster)
+	if err != nil {
+		return Status{}, err
+	}
+	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
+	enforced := l.enforcesPolicies()
+	l.reportEarly()
+	l.controlPlane(ctx)
+	// Not before the API has answered: on a small machine the start of a pod delays that.
+	kubelets := l.runningKubelets()
+	var unreached map[string][]string
+	var others sync.WaitGroup
+	installed := l.installed()
+	others.Go(func() { unreached = l.unreachedKubelets(ctx, kubelets) })
+	others.Go(func() {
+		l.readFacts(ctx, installed)
+		l.findObjects(ctx)
+	})
+	l.tryAsUser(ctx, aims, true)
+	others.Wait()
+	l.registered()
+	l.explainControlPlane()
+	l.explainKubelets(unreached)
+	var members []etcd.Member
+	if l.status.Etcd != nil {
+		members = l.status.Etcd.Members
+	}
+	l.status.Unlisted = query.Unlisted(inv, l.nodes, members)
+	l.addProbes()
+	l.explain(ctx, aims)
+	l.explainVersions()
+	l.addLostQuorum(l.factsOfAll())
+	l.addLostData()
+	l.addUnlisted(members)
+	l.addIgnoredPolicies(ctx, enforced)
+	l.addDeletedVolumes(ctx)
+	l.addClosedWorkers()
+	l.addPools(ctx)
+	l.conclude(ctx)
+	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
+		return Status{}, context.Cause(ctx)
+	}
+	return l.status.Only(nil), nil
+}
+
+func (l *look) each(do func(i int, h *Host)) {
+	var all sync.WaitGroup
+	for i := range l.status.Hosts {
+		all.Go(func() { do(i, &l.status.Hosts[i]) })
+	}
+	all.Wait()
+}
+
+// ask asks one host for its units and services.
+func (l *look) ask(ctx context.Context, i int, st *Host) {
+	h := l.cluster.Hosts[i]
+	if h.IsNode() {
+		st.Node = "unknown"
+	}
+	down, err := l.units(ctx, h)
+	if err != nil {
+		st.Error = err.Error()
+		st.found(diagnose.Unreachable(err))
+		return
+	}
+	st.Asked = true
+	if len(down) == len(units.On(l.cluster.Inventory, h)) && l.bare(ctx, h.Name) {
+		st.found(diagnose.NotInstalled())
+		return
+	}
+	st.Units = down
+	var asked sync.WaitGroup
+	var mark, unexamined error
+	var certificates renewal.Report
+	var unmended *diagnose.Finding
+	asked.Go(func() { unexamined = l.examine(ctx, i) })
+	asked.Go(func() { mark = l.sources.Mark(ctx, h.Name) })
+	asked.Go(func() { certificates, _ = query.Certificates(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
+	if h.IsNode() {
+		asked.Go(func() { st.Shim = l.shim(ctx, h.Name) })
+		asked.Go(func() { unmended = l.reconciler(ctx, h.Name) })
+		asked.Go(func() { l.balancers[i] = l.balancer(ctx, h.Name) })
+	}
+	asked.Wait()
+	st.found(diagnose.OtherMark(mark))
+	st.addCertificates(certificates)
+	st.found(unmended)
+	if unexamined != nil && CannotTest(unexamined) == nil { // which the test of its pod reports
+		st.found(diagnose.Unreachable(unexamined))
+	}
+}
+
+// CannotTest returns why a host has no muster-node that could test, or nil if err has another cause.
+func CannotTest(err error) *diagnose.Finding {
+	switch {
+	case errors.Is(err, hostconn.ErrNotInstalled):
+		return diagnose.NotInstalled()
+	case errors.Is(err, hostconn.ErrOtherRelease):
+		return diagnose.OtherRelease()
+	}
+	return nil
+}
+
+// unregistered reports whether the API is known to lack a host's Node. No host has a route to its pods then.
+func (l *look) unregistered(i int) bool {
+	_, has := l.nodes[l.cluster.Hosts[i].Name]
+	return l.nodes != nil && !has
+}
+
+// registered adds what the API says of each node.
+func (l *look) registered() {
+	for i := range l.status.Hosts {
+		st := &l.status.Hosts[i]
+		if l.noAPI != nil && l.cluster.Hosts[i].Has(inventory.ControlPlane) {
+			st.Error = cmp.Or(st.Error, l.noAPI.Error())
+			if len(st.Findings) == 0 {
+				st.found(diagnose.NoNodes(l.noAPI))
+			}
+		}
+		if st.Node == "-" || l.noAPI != nil {
+			continue
+		}
+		n, ok := l.nodes[st.Name]
+		if !ok {
+			st.Node = "absent"
+			if st.Asked && !st.Bare() && !st.has("other-mark") && len(st.Units) == 0 {
+				st.found(diagnose.Absent(st.Name))
+			}
+			continue
+		}
+		st.Node, st.Version = "NotReady", n.Status.NodeInfo.KubeletVersion
+		if n.Ready() {
+			st.Node = "Ready"
+		}
+		if lost := n.Lost(); lost != nil && !st.Asked {
+			st.found(lost)
+			continue
+		}
+		st.found(n.Finding())
+	}
+}
+
+// HoldTime is how long the control plane waits for a condition before it looks
+// for what is broken.
+const HoldTime = time.Second
+
+// why has a control plane look for the first broken link to a condition, once for
+// the cluster: CoreDNS runs on some node, and its log says more than that a pod got
+// no answer.
+func (l *look) why(ctx context.Context, c step.Condition) {
+	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
+	defer cancel()
+	i := slices.IndexFunc(l.status.Hosts, func(h Host) bool {
+		return h.Asked && !h.Bare() && slices.Contains(h.Roles, string(inventory.ControlPlane))
+	})
+	if i < 0 {
+		return // there is nothing that could be broken, or no host that can be asked
+	}
+	event, err := l.hosts.Await(ctx, l.status.Hosts[i].Name, c)
+	if err != nil || event == nil {
+		return // it cannot be asked, which is said already, or it holds there
+	}
+	l.status.Hosts[i].found(diagnose.Parse(event.Evidence, event.Remedy))
+}
+
+// explain looks for the causes of what hosts cannot tell by themselves.
+func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
+	if l.noAPI != nil {
+		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
+		return
+	}
+	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
+		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
+	}
+	if slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
+		l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
+	}
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package probes tests on a host that each installed service does its job, and that the host has what they need.
+package probes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/templates"
+)
+
+// timeout is how long a service on the same host may take to pass.
+const timeout = 15 * time.Second
+
+// Run runs all probes at the same time.
+func Run(ctx context.Context, h *host.Host) diagnose.Probes {
+	present := installed(h)
+	findings := make([]*diagnose.Finding, len(present))
+	var all sync.WaitGroup
+	for i, s := range present {
+		all.Go(func() { findings[i] = probeUnit(ctx, h, s.Unit) })
+	}
+	results := diagnose.Probes{"disks": disks(h, present), "conntrack": conntrack(h), "upstream": upstream(h)}
+	if stray, err := step.StrayPods(h); err == nil {
+		results["addresses"] = diagnose.Stray(stray)
+	}
+	if node, err := readNode(ctx, h); err == nil {
+		node.Spec.Unschedulable = false // which is a decision
+		results["node"] = node.Finding()
+	} else if f := refusedNode(h, err); f != nil {
+		results["node"] = f
+	}
+	all.Wait()
+	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != "unit-down" }) {
+		for i, s := range present {
+			if f := findings[i]; f == nil || f.Fault != "unit-frozen" { // whose queue of connections may be full
+				all.Go(func() { findings[i] = cmp.Or(blocked(ctx, h, s), f) })
+			}
+		}
+		all.Wait()
+	}
+	for i, s := range present {
+		results[s.Unit] = findings[i]
+	}
+	if results.Passed("node") && results.Passed(templates.KubeletService) {
+		results["heartbeat"] = heartbeat(ctx, h)
+	}
+	return results
+}
+
+func installed(h *host.Host) []units.Service {
+	return slices.DeleteFunc(units.All(), func(s units.Service) bool { return !exists(h, templates.UnitDir+"/"+s.Unit) })
+}
+
+func exists(h *host.Host, path string) bool {
+	_, err := os.Stat(h.Target(path))
+	return err == nil
+}
+
+// StartAtBoot reports whether all installed services are enabled and have their programs.
+func StartAtBoot(ctx context.Context, h *host.Host) bool {
+	missing := func(input string) bool { return strings.HasPrefix(input, templates.BinDir) && !exists(h, input) }
+	for _, s := range installed(h) {
+		if state, err := h.Units.State(ctx, s.Unit); err != nil || !state.Enabled || slices.ContainsFunc(s.Inputs, missing) {
+			return false
+		}
+	}
+	return true
+}
+
+func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if f := cmp.Or(diagnose.Unit(limited, h, unit), frozen(h, unit)); f != nil {
+		return f
+	}
+	j := jobs[unit]
+	err := repeat(limited, h, j.try, retryPeriod(h, unit))
+	if err == nil {
+		return nil
+	}
+	if j.fault != "" {
+		return diagnose.About(unit, j.fault, j.failure+": "+diagnose.Reason(err))
+	}
+	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
+}
+
+// retryPeriod returns how long a probe that fails at once is repeated. A service that has just started needs time to listen.
+// systemd creates the link at each start of a service (unit_export_invocation_id in src/core/unit.c).
+func retryPeriod(h *host.Host, unit string) time.Duration {
+	link, err := os.Lstat(h.Path("/run/systemd/units/invocation:" + unit))
+	if err != nil || h.Now().Sub(link.ModTime()) > timeout {
+		return 3 * time.Second
+	}
+	return timeout
+}
+
+// repeat returns the last error that the end of ctx has not caused.
+func repeat(ctx context.Context, h *host.Host, try attempt, period time.Duration) error {
+	last := fmt.Errorf("no answer within %s", timeout)
+	begun := time.Now()
+	for {
+		err := try(ctx, h)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			last = err
+		}
+		if time.Since(begun) > period || !poll.Sleep(ctx, time.Second/2) {
+			return last
+		}
+	}
+}
+
+// blocked finds a port to which the host's own firewall drops packets. Otherwise the kernel accepts or refuses a
+// connection at once, whatever the program does. It runs only after a failure, as servers log a client that sends nothing.
+func blocked(ctx context.Context, h *host.Host, s units.Service) *diagnose.Finding {
+	for _, p := range s.Ports {
+		if p.Network != "tcp" || p.Wanted != nil {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, 3*time.Second)
+		conn, err := h.Net().Dial(limited, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
+		cancel()
+		if err == nil {
+			_ = conn.Close() // nothing was sent
+		} else if os.IsTimeout(err) && ctx.Err() == nil {
+			return diagnose.About(s.Unit, "port-blocked", fmt.Sprintf("this host drops connections to TCP port %d of %s", p.Number, s.Unit))
+		}
+	}
+	return nil
+}
+
+// frozen finds a service whose processes the kernel does not run.
+func frozen(h *host.Host, unit string) *diagnose.Finding {
+	group := "/sys/fs/cgroup/system.slice/" + unit
+	if read(h, group+"/cgroup.freeze") == "1" {
+		f := diagnose.About(unit, "unit-frozen", unit+" is frozen")
+		f.Remedy = "`systemctl thaw " + unit + "` on HOST lets it continue"
+		return f
+	}
+	for pid := range strings.FieldsSeq(read(h, group+"/cgroup.procs")) {
+		if strings.Contains(read(h, "/proc/"+pid+"/status"), "\nState:\tT") {
+			return diagnose.About(unit, "unit-frozen", fmt.Sprintf("%s is frozen: a signal has stopped its process %s", unit, pid))
+		}
+	}
+	return nil
+}
+
+// read returns the content of a small file, or "" if it cannot be read.
+func read(h *host.Host, path string) string {
+	text, _ := os.ReadFile(h.Path(path))
+	return strings.TrimSpace(string(text))
+}
+
+// field returns the value of a top-level key in a file with lines of "key: value".
+func field(h *host.Host, path, key string) string {
+	_, rest, _ := strings.Cut(read(h, path), "\n"+key+": ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.Trim(value, `"`)
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probes
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/units"
+	"github.com/muster-project/muster/templates"
+)
+
+func TestEachServiceHasAProbe(t *testing.T) {
+	want := slices.Sorted(slices.Values(units.Units(units.All())))
+	if got := slices.Sorted(maps.Keys(jobs)); !slices.Equal(got, want) {
+		t.Errorf("there are probes for\n%q, and the services are\n%q", got, want)
+	}
+}
+
+func hostWith(t *testing.T, files map[string]string) *host.Host {
+	h := &host.Host{Root: t.TempDir()}
+	for name, text := range files {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(h.Path(name)), 0o755), os.WriteFile(h.Path(name), []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return h
+}
+
+func TestConntrack(t *testing.T) {
+	for count, full := range map[string]bool{"899\n": false, "940\n": true} {
+		h := hostWith(t, map[string]string{"/proc/sys/net/netfilter/nf_conntrack_count": count, "/proc/sys/net/netfilter/nf_conntrack_max": "1000\n"})
+		if f := conntrack(h); (f != nil) != full {
+			t.Errorf("%q of 1000: %v", count, f)
+		}
+	}
+}
+
+func TestCoreDNSWithFormerNameServers(t *testing.T) {
+	for _, c := range []struct {
+		server, forward string
+		outdated        bool
+	}{{"192.0.2.1", "/etc/resolv.conf", false}, {"192.0.2.2", "/etc/resolv.conf", true}, {"192.0.2.2", "192.0.2.9", false}} {
+		h := hostWith(t, map[string]string{
+			templates.KubeletConfigPath:                     "resolvConf: /etc/resolv.conf\n",
+			"/etc/resolv.conf":                              "nameserver " + c.server,
+			"/var/log/pods/kube-system_coredns-a_1-2/0.log": "",
+			"/sys/fs/cgroup/kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice/a.scope/cgroup.procs": "7\n",
+			"/proc/7/root/etc/resolv.conf":      "nameserver 192.0.2.1\n",
+			"/proc/7/root/etc/coredns/Corefile": "forward . " + c.forward,
+		})
+		if f := upstream(h); (f != nil) != c.outdated {
+			t.Errorf("%+v: %v", c, f)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/templates"
+)
+
+// DeletedVolume is a local-path volume whose claim was deleted.
+type DeletedVolume struct {
+	Name        string    `json:"name"`        // of the PersistentVolume
+	FormerClaim string    `json:"formerClaim"` // namespace/name
+	Node        string    `json:"node"`
+	Path        string    `json:"path"`
+	KeptUntil   time.Time `json:"keptUntil"`
+}
+
+// read calls a function with the API, unless no API server answers. It is for what adds to a verdict.
+func (l *look) read(ctx context.Context, from func(kube.Get)) {
+	if l.noAPI != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	defer cancel()
+	from(query.FromAny(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts))
+}
+
+func (l *look) addDeletedVolumes(ctx context.Context) {
+	if _, on := l.cluster.Addon(catalogue.LocalPath); !on {
+		return
+	}
+	l.read(ctx, func(get kube.Get) {
+		_ = kube.Each(get, kube.Volumes, func(v kube.Volume) { // the probes report an API server that fails
+			node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef
+			if node == "" || v.Status.Phase != "Released" || v.Spec.PersistentVolumeReclaimPolicy != "Delete" || v.Metadata.Deleting() {
+				return
+			}
+			until := v.Status.LastPhaseTransitionTime.Add(catalogue.KeepDeletedVolumes)
+			l.status.DeletedVolumes = append(l.status.DeletedVolumes, DeletedVolume{v.Metadata.Name, claim.Namespace + "/" + claim.Name, node, v.Spec.Local.Path, until})
+		})
+	})
+	slices.SortFunc(l.status.DeletedVolumes, func(a, b DeletedVolume) int { return a.KeptUntil.Compare(b.KeptUntil) })
+}
+
+// enforcesPolicies reports whether the cluster has what enforces NetworkPolicies. If the inventory has the add-on and
+// no node has its unit, `muster apply` has not added it yet, and the unit does not count as down.
+func (l *look) enforcesPolicies() bool {
+	if _, on := l.cluster.Addon(catalogue.NetworkPolicies); !on {
+		return l.cluster.Network.CNI == inventory.CustomCNI
+	}
+	const absent = templates.NetworkPoliciesService + " inactive"
+	for i, h := range l.status.Hosts {
+		if l.cluster.Hosts[i].IsNode() && h.Asked && !h.Bare() && !slices.Contains(h.Units, absent) {
+			return true
+		}
+	}
+	for i := range l.status.Hosts {
+		h := &l.status.Hosts[i]
+		h.Units = slices.DeleteFunc(h.Units, func(unit string) bool { return unit == absent })
+	}
+	return false
+}
+
+// addIgnoredPolicies reports NetworkPolicies that have no effect, on a control plane.
+func (l *look) addIgnoredPolicies(ctx context.Context, enforced bool) {
+	if enforced {
+		return
+	}
+	l.read(ctx, func(get kube.Get) {
+		if names, _ := query.NetworkPolicies(get); len(names) > 0 { // the probes report an API server that fails
+			f := diagnose.About("", "policies-ignored", "these NetworkPolicies have no effect: "+prose.ShortList(names))
+			l.host(l.answering(inventory.ControlPlane)[0]).found(f)
+		}
+	})
+}
