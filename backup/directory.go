@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/muster-project/muster/internal/backupcopy/storefile"
 	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/system/storefile"
 )
 
 // Directory is a Store of the files in an existing directory.

@@ -21,7 +21,6 @@ import (
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/step"
@@ -35,7 +34,7 @@ var publish = flag.String("out", "", "Markdown `file` whose section BenchmarkFif
 
 // BenchmarkFiftyHosts counts the bytes that install the bundle of `muster bundle build`. It needs 8 GB of disk.
 func BenchmarkFiftyHosts(b *testing.B) {
-	dir, err := build.Bundles()
+	dir, err := bundle.CacheDir()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -14,24 +14,54 @@ import (
 
 const module = "github.com/muster-project/muster/"
 
-// layers are the folders from the bottom to the top; a package imports only
-// what lies below it. Within a folder Go itself forbids circles.
+// layers are the directories from the bottom to the top; a package imports only what lies below it. Within a
+// directory Go itself forbids cycles. A directory of internal that is not listed has helpers.
 var layers = [][]string{
+	// Helpers.
 	{"internal", "docs"},
-	{"backup", "kubernetes", "internal/catalogue"},
-	{"version", "pki", "encryption", "inventory", "remote", "kubeconfig", "proxier", "shim", "internal/kube/apiuse"},
-	{"bundle", "images", "templates", "etcd", "addons", "host", "vip", "remote/ssh", "internal/testutil/sshtest", "internal/daemon/proxier/daemon", "internal/cmdline", "internal/workerpool", "internal/inventoryfile", "deploy", "release"},
-	{"internal/bundle/build", "internal/workerpool/revision", "internal/step", "lab", "internal/daemon/etcd/daemon", "balancer", "underlay"},
-	{"diagnose", "internal/bundle/bundles", "services", "plan/history"},
-	{"facts", "internal/testutil/apiservertest", "internal/network/ports", "internal/agent/protocol", "internal/daemon/approver", "internal/daemon/imageguard", "internal/daemon/reconciler", "internal/daemon/shutdown"},
-	{"plan", "agent"},
+	// Formats, and the programs of hosts that know nothing of an install.
+	{"backup", "internal/catalogue"},
+	{"inventory", "remote", "internal/daemon/proxier", "internal/daemon/shim", "deploy", "release"},
+	{"templates", "addons", "remote/ssh", "internal/agent/host", "internal/backupcopy/replica", "internal/backupcopy/standby", "internal/backupcopy/target",
+		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/testutil/sshtest", "internal/workerpool"},
+	{"internal/lab", "internal/daemon/etcd", "internal/workerpool/revision", "internal/workerpool/driver", "internal/testutil/apiservertest"},
+	// Steps, and what runs on a host.
+	{"internal/step"},
+	{"internal/units", "internal/health/diagnose", "plan/history"},
+	{"internal/agent/facts", "internal/daemon", "internal/network/ports"},
+	{"internal/health/diagnose/connectivity", "internal/health/diagnose/stuck", "internal/health/probes"},
+	{"internal/health/diagnose/pod"},
+	// The runner, on both sides of a connection.
+	{"plan", "internal/agent"},
+	// Phases.
 	{"phases"},
-	{"pool", "upgrade"},
-	{"cluster", "operator"},
-	{"fleet"},
-	{"ui"},
+	{"internal/hostconn", "internal/workerpool/poolplan", "internal/workerpool/store", "internal/testutil/phasestest"},
+	// Workflows.
+	{"internal/health", "internal/workerpool/autoscaler"},
+	{"cluster"},
+	{"fleet", "internal/workerpool/installer"},
+	{"internal/workerpool/keeper"},
+	// Commands.
 	{"cmd"},
 	{"e2e"},
+}
+
+// importable are the packages that another module can import, apart from the phases and the tests in e2e.
+var importable = []string{
+	"addons", "backup", "cluster", "deploy", "docs", "fleet", "inventory", "plan", "plan/history", "plan/saved", "release", "remote", "remote/ssh", "templates",
+}
+
+func TestImportablePackages(t *testing.T) {
+	var have []string
+	for _, p := range list(t, "./...") {
+		path := strings.TrimPrefix(p.ImportPath, module)
+		if p.Name != "main" && !slices.Contains(strings.Split(path, "/"), "internal") && !within(path, "phases") && !within(path, "e2e") {
+			have = append(have, path)
+		}
+	}
+	if !slices.Equal(have, importable) {
+		t.Errorf("got %q, want %q: a package that the manual does not name belongs below an internal directory", have, importable)
+	}
 }
 
 // layerOf finds the layer of the longest folder that holds a package; -1 if
@@ -106,26 +136,16 @@ func TestImportsGoOneWay(t *testing.T) {
 	}
 }
 
-func TestInternalHasOnlyLibraries(t *testing.T) {
-	workflows, _ := layerOf("plan")
-	for _, p := range list(t, "./internal/...") {
-		layer, _ := layerOf(strings.TrimPrefix(p.ImportPath, module))
-		if p.Name == "main" || layer >= workflows {
-			t.Errorf("%s is a command or depends on workflows: move it below cmd/internal", p.ImportPath)
-		}
-	}
-}
-
 // TestPrograms checks what reaches a program over any number of imports.
 func TestPrograms(t *testing.T) {
-	installer := []string{"plan", "phases", "inventory", "facts", "agent", "pool", "bundle", "remote", "templates", "addons", "pki"}
+	installer := []string{"plan", "phases", "inventory", "internal/agent", "internal/hostconn", "internal/step", "internal/bundle", "remote", "templates", "addons", "internal/pki"}
 	for program, forbidden := range map[string][]string{
 		"./cmd/muster": {
 			"k8s.io/client-go", "k8s.io/api/", "google.golang.org/grpc", // slow to start: `muster version` has 50 ms
-			"go.etcd.io/etcd", module + "proxier", module + "internal/daemon/approver",
+			"go.etcd.io/etcd", module + "internal/daemon/proxier", module + "internal/daemon/approver",
 		},
-		"./cmd/muster-node":    {"k8s.io/client-go", "go.etcd.io/etcd", "google.golang.org/grpc", module + "phases", module + "pool", module + "remote/ssh", module + "bundle"},
-		"./cmd/muster-pools":   {"k8s.io/client-go", "k8s.io/api/", "go.etcd.io/etcd"}, // it idles in less than 40 MB
+		"./cmd/muster-node":    {"k8s.io/client-go", "go.etcd.io/etcd", "google.golang.org/grpc", module + "phases", module + "internal/hostconn", module + "remote/ssh", module + "internal/bundle"},
+		"./cmd/muster-pools":   {"k8s.io/client-go", "k8s.io/api/", "go.etcd.io/etcd", module + "internal/bundle/build"}, // it idles in less than 40 MB
 		"./cmd/muster-etcd":    append(in(module, installer), "k8s.io/"),
 		"./cmd/muster-proxier": in(module, installer),
 		"./internal/daemon/shim/...": append(in(module, installer), // it runs once for each pod: keep it small
@@ -163,17 +183,17 @@ func in(prefix string, names []string) []string {
 // accepted, in one place.
 func TestLibrariesHaveOneOwner(t *testing.T) {
 	owners := map[string][]string{
-		"golang.org/x/crypto/ssh":                {"remote/ssh", "internal/testutil/sshtest", "backup", "internal/credentials/sshsignature", "internal/credentials/sshkey", "lab", "e2e"},
-		"github.com/vishvananda/netlink":         {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "agent", "lab", "e2e", "vip", "underlay", "internal/testutil/netnstest", "internal/network/netdump"},
+		"golang.org/x/crypto/ssh":                {"remote/ssh", "internal/testutil/sshtest", "backup", "internal/backupcopy", "internal/credentials/sshsignature", "internal/credentials/sshkey", "internal/lab", "e2e"},
+		"github.com/vishvananda/netlink":         {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/agent", "internal/daemon/reconciler", "internal/lab", "e2e", "internal/daemon/vip", "internal/daemon/underlay", "internal/testutil/netnstest", "internal/network/netdump"},
 		"github.com/mdlayher/netlink":            {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "e2e"},
-		"github.com/mdlayher/arp":                {"vip"},
-		"github.com/mdlayher/ndp":                {"vip"},
-		"github.com/google/nftables":             {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "vip", "e2e"},
+		"github.com/mdlayher/arp":                {"internal/daemon/vip"},
+		"github.com/mdlayher/ndp":                {"internal/daemon/vip"},
+		"github.com/google/nftables":             {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "internal/daemon/vip", "e2e"},
 		"github.com/hashicorp/yamux":             {"internal/agent/protocol"},
-		"github.com/coreos/go-systemd":           {"agent", "balancer", "facts", "host", "internal/daemon/proxier/daemon", "etcd", "shim", "cmd/internal/poolscmd"},
-		"go.etcd.io/etcd":                        {"etcd"},
+		"github.com/coreos/go-systemd":           {"internal/agent", "internal/daemon/balancer", "internal/daemon/reconciler", "internal/daemon/shutdown", "internal/daemon/proxier/daemon", "internal/daemon/etcd", "internal/daemon/shim", "cmd/internal/poolscmd"},
+		"go.etcd.io/etcd":                        {"internal/daemon/etcd"},
 		"k8s.io/client-go":                       {"internal/daemon/proxier/daemon", "e2e"},
-		"github.com/google/go-containerregistry": {"bundle", "images", "e2e"},
+		"github.com/google/go-containerregistry": {"internal/bundle", "internal/image", "e2e"},
 		"github.com/spf13/cobra":                 {"cmd/internal/cli", "internal/daemon/etcd/daemon"},
 		"github.com/minio/minio-go":              {"internal/backupcopy/target"},
 		"github.com/pkg/sftp":                    {"internal/backupcopy/target"},

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -19,6 +18,7 @@ import (
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/kubelet"
+	"github.com/muster-project/muster/phases/pools"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/proxier"
 	"github.com/muster-project/muster/phases/renewal"
@@ -46,7 +46,7 @@ func Phases() []phases.Phase {
 		coredns.Phase{},
 		addons.Phase{},
 		backup.Phase{},
-		poolsphase.Phase{},
+		pools.Phase{},
 	}
 }
 

@@ -20,9 +20,6 @@ import (
 
 // folder is where a phase's package is.
 func folder(phase string) string {
-	if phase == "pools" {
-		return "../../internal/workerpool/poolsphase"
-	}
 	return filepath.Join("..", strings.ReplaceAll(phase, "-", ""))
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/step"
-	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -15,6 +14,7 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
+	"github.com/muster-project/muster/phases/pools"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/renewal"
 	"github.com/muster-project/muster/phases/runtime"
@@ -91,7 +91,7 @@ func laneOf(c phases.Cluster, t plan.Task, down bool) plan.Lane {
 	switch {
 	case !slices.ContainsFunc(t.Steps, concernsServices), runsInPods(t), t.Phase == secrets.Phase{}.Name(): // which are about the whole cluster
 		return ""
-	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(), t.Phase == poolsphase.Phase{}.Name(): // nothing uses their services all the time
+	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(), t.Phase == pools.Phase{}.Name(): // nothing uses their services all the time
 		return ""
 	case backup.KeepsReplicas(t):
 		return ""

@@ -16,13 +16,13 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/units"
-	"github.com/muster-project/muster/internal/workerpool/poolsphase"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
 	"github.com/muster-project/muster/phases/balancer"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/kubelet"
+	"github.com/muster-project/muster/phases/pools"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/vip"
 	"github.com/muster-project/muster/plan"
@@ -87,7 +87,7 @@ func signers(c phases.Cluster) []inventory.Host {
 // certificates returns the certificate steps of all phases, by host.
 func certificates(c phases.Cluster) (map[string][]step.Certificate, error) {
 	all := make(map[string][]step.Certificate)
-	for _, phase := range []phases.Phase{cert.Phase{}, balancer.Phase{}, vip.Phase{}, poolsphase.Phase{}} {
+	for _, phase := range []phases.Phase{cert.Phase{}, balancer.Phase{}, vip.Phase{}, pools.Phase{}} {
 		tasks, err := phase.Plan(c)
 		if err != nil {
 			return nil, err
@@ -156,7 +156,7 @@ func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step
 			return step.File{}, err
 		}
 		if len(c.Pools) > 0 {
-			secrets = append(secrets, poolsphase.AutoscalerSecret(c))
+			secrets = append(secrets, pools.AutoscalerSecret(c))
 		}
 		for _, one := range secrets {
 			one.Issuer = ""

@@ -20,7 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/backupcopy/storefile"
+	"github.com/muster-project/muster/internal/system/storefile"
 )
 
 // bucket is a Store of the objects in a bucket whose keys begin with a prefix.

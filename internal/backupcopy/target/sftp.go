@@ -17,8 +17,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-project/muster/backup"
-	"github.com/muster-project/muster/internal/backupcopy/storefile"
 	"github.com/muster-project/muster/internal/system/atomicfile"
+	"github.com/muster-project/muster/internal/system/storefile"
 )
 
 const dialTimeout = 20 * time.Second

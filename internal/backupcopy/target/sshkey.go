@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-project/muster/internal/backupcopy/storefile"
 	"github.com/muster-project/muster/internal/credentials/sshkey"
+	"github.com/muster-project/muster/internal/system/storefile"
 )
 
 // comment is that of the keys.

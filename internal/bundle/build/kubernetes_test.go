@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 )
 
@@ -42,7 +43,7 @@ func TestVersionOfKubernetes(t *testing.T) {
 
 // Each version has a bundle of its own, and all share the cache.
 func TestPlacesOfVersions(t *testing.T) {
-	t.Setenv(OutVariable, "")
+	t.Setenv(bundle.DirVariable, "")
 	t.Setenv("XDG_CACHE_HOME", "/cache")
 	for _, r := range kubernetes.Releases() {
 		o, err := Options{Kubernetes: r.Version, Source: "."}.withDefaults()

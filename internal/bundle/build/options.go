@@ -89,27 +89,14 @@ type Event struct {
 	Remaining         time.Duration // of the whole build; an estimate
 }
 
-// OutVariable is the environment variable that replaces the default directory of bundles.
-const OutVariable = "MUSTER_BUNDLE"
-
 // DefaultOut returns the default directory for the bundle of a Kubernetes
-// version: $MUSTER_BUNDLE, or the one in Bundles with the version as its name.
+// version: $MUSTER_BUNDLE, or the one in bundle.CacheDir with the version as its name.
 func DefaultOut(kubernetes string) (string, error) {
-	if dir := os.Getenv(OutVariable); dir != "" {
+	if dir := os.Getenv(bundle.DirVariable); dir != "" {
 		return dir, nil
 	}
-	dir, err := Bundles()
+	dir, err := bundle.CacheDir()
 	return filepath.Join(dir, kubernetes), err
-}
-
-// Bundles returns the directory in the user's cache directory that has a bundle for each
-// version of Kubernetes.
-func Bundles() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", fmt.Errorf("find a place for the bundle: %w; set %s", err, OutVariable)
-	}
-	return filepath.Join(cache, "muster", "bundles"), nil
 }
 
 // withDefaults fills in what the caller left out.

@@ -65,7 +65,7 @@ func (p Patch) Apply(ctx context.Context, base *bundle.Bundle) (*bundle.Bundle, 
 	for i, r := range recipes {
 		recipes[i] = f.of(r.release.files).replace(r)
 	}
-	stored, err := Bundles()
+	stored, err := bundle.CacheDir()
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,6 @@ import (
 	"os"
 
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/version"
@@ -104,7 +103,7 @@ func (f Finder) Any() (*bundle.Bundle, error) {
 
 // Own returns a bundle of this release with any version of Kubernetes, or nil if there is none.
 func (f Finder) Own() *bundle.Bundle {
-	paths := []string{f.Path, os.Getenv(build.OutVariable)}
+	paths := []string{f.Path, os.Getenv(bundle.DirVariable)}
 	for _, r := range kubernetes.Releases() {
 		paths = append(paths, places(r.Version)...)
 	}

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/mod/module"
 
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/download"
 	"github.com/muster-project/muster/internal/credentials/sshsignature"
 	"github.com/muster-project/muster/internal/poll"
@@ -49,7 +48,7 @@ func (g Getter) Get(ctx context.Context, kubernetes string) error {
 	if !published() && g.Build == nil {
 		return nil
 	}
-	built, err := build.Bundles()
+	built, err := bundle.CacheDir()
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 )
 
 // Lacks returns the patches of containerd and runc that other has and b has not, as in runc=1.6.2.
@@ -36,7 +35,7 @@ func tagOf(b *bundle.Bundle, name string) string {
 
 // LostPatches returns a note for each stored bundle that has patches which b lacks.
 func LostPatches(b *bundle.Bundle) (notes []string) {
-	built, err := build.Bundles()
+	built, err := bundle.CacheDir()
 	if err != nil {
 		return nil
 	}

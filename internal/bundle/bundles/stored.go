@@ -13,7 +13,6 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/download"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/version"
@@ -21,7 +20,7 @@ import (
 
 // Open opens the bundle at path. Without a path it is $MUSTER_BUNDLE, or else the stored one of a version of Kubernetes.
 func Open(path, kubernetes string) (*bundle.Bundle, error) {
-	if path = cmp.Or(path, os.Getenv(build.OutVariable)); path != "" {
+	if path = cmp.Or(path, os.Getenv(bundle.DirVariable)); path != "" {
 		return bundle.Open(path)
 	}
 	return OpenStored(kubernetes)
@@ -30,7 +29,7 @@ func Open(path, kubernetes string) (*bundle.Bundle, error) {
 // OpenStored opens the bundle of a Kubernetes version that was downloaded or built. If there is
 // none, the error is a *noBundleError.
 func OpenStored(kubernetes string) (*bundle.Bundle, error) {
-	built, noCache := build.Bundles()
+	built, noCache := bundle.CacheDir()
 	dir := filepath.Join(built, kubernetes)
 	for _, path := range places(kubernetes) {
 		b, err := bundle.Open(path)
@@ -60,7 +59,7 @@ func places(kubernetes string) (paths []string) {
 		info, err := os.Stat(path) // the working directory may be unreadable
 		return err != nil || !info.Mode().IsRegular()
 	})
-	built, err := build.Bundles()
+	built, err := bundle.CacheDir()
 	if err != nil {
 		return paths
 	}
@@ -79,7 +78,7 @@ func places(kubernetes string) (paths []string) {
 	return paths
 }
 
-// releaseDir returns the directory beside build.Bundles in which a version of muster stores the bundles that it gets.
+// releaseDir returns the directory beside bundle.CacheDir in which a version of muster stores the bundles that it gets.
 func releaseDir(built, release string) string { return filepath.Join(built, "..", "releases", release) }
 
 // packedNames returns the names that the file of a bundle may have, that for all hosts first.

@@ -18,7 +18,6 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundles"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
@@ -78,7 +77,7 @@ func getter(ctx context.Context, s console.Streams) func(kubernetes string) erro
 
 // open opens the bundle. A directory that is named needs no version.
 func (c bundleChoice) open(ctx context.Context, s console.Streams) (*bundle.Bundle, error) {
-	if c.dir == "" && os.Getenv(build.OutVariable) == "" {
+	if c.dir == "" && os.Getenv(bundle.DirVariable) == "" {
 		version, err := c.version()
 		if err != nil {
 			return nil, err
@@ -133,7 +132,7 @@ func (o *bundleVersionsOptions) run(_ context.Context, s console.Streams, _ []st
 // versionViews returns the versions that muster builds, and then others that have a bundle
 // beside theirs. It warns of a bundle outside those directories that cannot be read.
 func versionViews(warn func(string)) ([]versionView, error) {
-	dir, err := build.Bundles()
+	dir, err := bundle.CacheDir()
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func printNextSteps(s console.Streams, b *bundle.Bundle, inv inventory.Inventory
 		fmt.Fprintf(s.Err, "The inventory has bundleKeys, so sign it:\n  %s\n", cmdline.Quote("ssh-keygen", "-Y", "sign", "-n", bundle.SignatureNamespace, "-f", "KEY", filepath.Join(b.Dir(), "index.json")))
 	}
 	if used, err := bundles.Open("", b.Kubernetes()); err != nil || used.Version() != b.Version() {
-		fmt.Fprintf(s.Err, "It is not the default bundle, so name it for all later commands:\n  export %s=%s\n", build.OutVariable, cmdline.Quote(b.Dir()))
+		fmt.Fprintf(s.Err, "It is not the default bundle, so name it for all later commands:\n  export %s=%s\n", bundle.DirVariable, cmdline.Quote(b.Dir()))
 	}
 	if inv.Kubernetes == b.Kubernetes() {
 		fmt.Fprintln(s.Err, "`muster apply` installs it.")

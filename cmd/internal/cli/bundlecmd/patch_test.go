@@ -13,7 +13,6 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundletest"
 )
 
@@ -58,7 +57,7 @@ func TestPatchKeepsThePresentPatches(t *testing.T) {
 			}
 			t.Setenv("MUSTER_BUNDLE", "")
 			t.Setenv("MUSTER_INVENTORY", "")
-			stored, err := build.Bundles()
+			stored, err := bundle.CacheDir()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package poolsphase plans the service that runs the worker pools. Package cluster adds its revision, after all other tasks.
+// Package pools plans the service that runs the worker pools. Package cluster adds its revision, after all other tasks.
 //
 // On control planes it owns muster-pools.service, /etc/muster-pools and /var/lib/muster-pools.
-package poolsphase
+package pools
 
 import (
 	_ "embed" // for objects.yaml
