@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
@@ -37,9 +38,9 @@ func TestApplyAfterAllCertificatesHaveExpired(t *testing.T) {
 		for _, task := range p.Tasks {
 			for _, each := range task.Steps {
 				switch each := each.(type) {
-				case step.Certificate, step.Identity:
+				case certstep.Certificate, certstep.Identity:
 					renewed[task.Host]++
-				case step.Authority:
+				case certstep.Authority:
 					if task.Host != "cp-1" {
 						t.Errorf("%s: %s", task.ID(), each)
 					}

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -55,7 +56,7 @@ func (s *servers) TryService(_ context.Context, host string, aims service.Aims) 
 }
 
 func (s *servers) Await(_ context.Context, name string, c step.Condition) (*step.Event, error) {
-	if _, is := c.(step.Resolves); !is || name == s.dead {
+	if _, is := c.(apistep.Resolves); !is || name == s.dead {
 		return nil, errors.New("asked " + name + " for another condition")
 	}
 	return &step.Event{Evidence: []string{"first broken link: pod: coredns-1 ended 4 times", "unknown property"}, Remedy: "correct it"}, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -176,7 +177,7 @@ func withoutRenewals(r plan.Report) plan.Report {
 	for i, t := range r.Tasks {
 		r.Tasks[i].Pending, r.Tasks[i].WouldChange = nil, nil
 		for _, e := range t.Pending {
-			if e.Difference == step.RenewalDue {
+			if e.Difference == certstep.RenewalDue {
 				r.Unchanged++
 				continue
 			}

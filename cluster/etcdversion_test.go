@@ -17,6 +17,8 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/remote"
@@ -56,13 +58,13 @@ func etcdSteps(p plan.Plan) string {
 		}
 		for _, s := range t.Steps {
 			switch s := s.(type) {
-			case step.Backup:
+			case etcdstep.Backup:
 				words = append(words, "backup")
 			case step.Program:
 				if strings.HasSuffix(s.Path, "/muster-etcd") {
 					words = append(words, t.Host)
 				}
-			case step.Healthy:
+			case apistep.Healthy:
 				if len(s.Argv) > 1 && strings.HasSuffix(s.Argv[1], "grade") {
 					words = append(words, strings.Join(append([]string{s.Argv[1]}, s.Argv[4:]...), " "))
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -55,7 +56,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	s, err := quiet.observe(ctx)
 	d, err := quiet.compare(ctx, s, err, Converge{})
 	for host, steps := range d.Drifted {
-		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return isA[step.ManifestsAccepted](d.steps[text]) })
+		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return isA[manifeststep.ManifestsAccepted](d.steps[text]) })
 	}
 	return c.explain(ctx, hosts, comparison{s, d, err})
 }

@@ -20,6 +20,9 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -165,17 +168,17 @@ func (f *fleet) do(task plan.Task, s step.Step) {
 		for _, u := range s.Units {
 			f.inputs(w, u)
 		}
-	case step.Certificate:
+	case certstep.Certificate:
 		f.leaves[[2]string{task.Host, s.CertPath}] = s.Request.CA
-	case step.Authority, step.SigningKey, step.SharedKey, step.Copied, step.BridgeCertificate, step.CurrentCA, step.Trust, step.Identity, step.ServingFrom,
-		step.User, step.Directory, step.Absent, step.Serves, step.CALoaded:
+	case certstep.Authority, certstep.SigningKey, certstep.SharedKey, etcdstep.Copied, certstep.BridgeCertificate, certstep.CurrentCA, certstep.Trust, certstep.Identity, certstep.ServingFrom,
+		hoststep.User, step.Directory, step.Absent, certstep.Serves, certstep.CALoaded:
 	default:
 		return
 	}
 	before := maps.Clone(w.Units.Restarts)
 	done, err := s.Done(f.t.Context(), w.Host)
 	_, waits := s.(step.Condition)
-	loads, reads := s.(step.CALoaded)
+	loads, reads := s.(certstep.CALoaded)
 	switch {
 	case reads && f.readsOnce:
 	case reads:

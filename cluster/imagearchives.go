@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/image/imagearchive"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/runtime"
 )
@@ -102,7 +103,7 @@ func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string
 		lacking = append(lacking, a.Lacks(arch)...)
 		if len(selected.Images) > 0 {
 			c.serveFile(selected.ID, func() (io.Reader, bool) { return selected.Open(), true })
-			steps = append(steps, step.ImageArchive{File: filepath.Base(a.Path), Arch: arch, Images: selected.Images, Content: selected.ID, Size: selected.Size})
+			steps = append(steps, hoststep.ImageArchive{File: filepath.Base(a.Path), Arch: arch, Images: selected.Images, Content: selected.ID, Size: selected.Size})
 		}
 	}
 	if len(archives) > 0 && len(steps) == 0 {
@@ -112,7 +113,7 @@ func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string
 	if len(lacking) > 0 {
 		c.warn(fmt.Sprintf("%s nodes such as %s do not get %s: no archive has that for this architecture", arch, node, prose.ShortList(lacking)))
 	}
-	return append(steps, step.ImagesUnpinned{Keep: slices.Sorted(maps.Keys(digests))}), nil
+	return append(steps, hoststep.ImagesUnpinned{Keep: slices.Sorted(maps.Keys(digests))}), nil
 }
 
 // serveFile adds content to the files of the pool.

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
 )
@@ -66,7 +67,7 @@ func (g Converge) losses(s State, p plan.Plan) []plan.Loss {
 // claimLosses returns the claims that are deleted with objects which the inventory no longer has.
 func claimLosses(p plan.Plan) []plan.Loss {
 	var all []plan.Loss
-	for _, pruned := range stepsOf[step.ManifestsPruned](p) {
+	for _, pruned := range stepsOf[manifeststep.ManifestsPruned](p) {
 		for _, claim := range pruned.Claims {
 			all = append(all, loss(plan.LossVolume, claim.String())...)
 		}
@@ -83,7 +84,7 @@ func (c *Cluster) withDependentClaims(ctx context.Context, s State) State {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var err error
-	if s.dependentClaims, err = step.DependentClaims(c.reader(ctx, s)); err != nil {
+	if s.dependentClaims, err = manifeststep.DependentClaims(c.reader(ctx, s)); err != nil {
 		c.warn("list the claims that belong to manifests and charts: " + err.Error())
 	}
 	return s
@@ -124,7 +125,7 @@ func (s State) VolumesOn(hosts []string) []plan.Loss {
 
 // keepsVolumes returns the error with which a plan would stop, because hosts that leave have local volumes.
 func (s State) keepsVolumes(p plan.Plan) error {
-	for _, check := range stepsOf[step.NoLocalVolumes](p) {
+	for _, check := range stepsOf[manifeststep.NoLocalVolumes](p) {
 		if err := check.Refusal(s.volumes); err != nil {
 			return err
 		}

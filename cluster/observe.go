@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -70,7 +71,7 @@ type State struct {
 	// volumes is nil if they are not known; see Assess.
 	volumes []kube.PinnedVolume
 	// dependentClaims are those of phases.Cluster; see Assess.
-	dependentClaims []step.DependentClaim
+	dependentClaims []manifeststep.DependentClaim
 	// policies is what Assess has found out about a cluster that does not enforce NetworkPolicies yet.
 	policies policyStart
 	// images are phases.Cluster.ImageSteps; see Assess.

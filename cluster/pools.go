@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -177,7 +178,7 @@ func (c *Cluster) scaleEntries(ctx context.Context, records workerpool.Records, 
 
 // pausePools returns the step with which a restored cluster begins.
 func pausePools() step.Step {
-	return step.Entries{
+	return apistep.Entries{
 		As: phases.Cluster{}.AsAdmin(), Path: kube.SystemConfigMaps, Name: workerpool.ConfigMap,
 		Data: map[string]string{workerpool.PausedKey: "the cluster was restored from a backup"},
 	}

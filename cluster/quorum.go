@@ -12,7 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/daemon/etcd/membership"
 	"github.com/muster-project/muster/internal/health/query"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
@@ -159,8 +159,8 @@ func (c *Cluster) WhileOff(s State, host string) (string, error) {
 
 // maintained reports whether a host may be turned off at any time.
 func (s State) maintained(host string) bool {
-	note, ours := s.Nodes[host].Metadata.Annotations[step.CordonNote]
-	return ours && note != step.CordonTemporary
+	note, ours := s.Nodes[host].Metadata.Annotations[apistep.CordonNote]
+	return ours && note != apistep.CordonTemporary
 }
 
 // lastServer returns an error if a host has the only API server that works, and others

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -21,7 +22,7 @@ func (s *sim) changeFacts(host string, change func(*facts.Facts)) {
 
 // separates reports whether a plan makes a member a cluster of its own.
 func separates(p plan.Plan) bool {
-	return slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return slices.Contains(t.Steps, step.Step(step.MemberAlone{})) })
+	return slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return slices.Contains(t.Steps, step.Step(etcdstep.MemberAlone{})) })
 }
 
 func TestWhenEtcdIsRecovered(t *testing.T) {

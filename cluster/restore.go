@@ -16,6 +16,8 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -288,7 +290,7 @@ func (g Restore) restored(s State, server, member string) State {
 // beforeUnit restores the data once the member is configured, before it starts.
 func (g Restore) beforeUnit(steps step.List) step.List {
 	at := slices.IndexFunc(steps, func(s step.Step) bool { _, is := s.(step.Unit); return is })
-	return slices.Insert(slices.Clone(steps), at, step.Step(step.RestoredMember{Snapshot: g.blob(backup.Database), Run: g.Run}))
+	return slices.Insert(slices.Clone(steps), at, step.Step(etcdstep.RestoredMember{Snapshot: g.blob(backup.Database), Run: g.Run}))
 }
 
 // stop ends the control plane on all hosts: the API server first, so that no client writes
@@ -301,15 +303,15 @@ func (g Restore) stop(inv inventory.Inventory, s State, member string) []plan.Ta
 		}
 		t := plan.Task{Host: h.Name, Phase: "restore", Part: "stop"}
 		if slices.Contains(s.Facts[h.Name].Installed, workerpool.Unit) {
-			t.Steps = step.List{step.Stopped{Unit: workerpool.Unit}, step.Absent{Path: workerpool.CopyPath}}
+			t.Steps = step.List{hoststep.Stopped{Unit: workerpool.Unit}, step.Absent{Path: workerpool.CopyPath}}
 		}
 		for _, service := range []units.Service{units.VIP(), units.APIServer(), units.Scheduler(), units.ControllerManager(), units.Events(), units.Etcd()} {
 			if slices.ContainsFunc(service.Roles, h.Has) && (service.Wanted == nil || service.Wanted(inv)) {
-				t.Steps = append(t.Steps, step.Stopped{Unit: service.Unit})
+				t.Steps = append(t.Steps, hoststep.Stopped{Unit: service.Unit})
 			}
 		}
 		if h.Has(inventory.Etcd) && h.Name != member {
-			t.Steps = append(t.Steps, step.NoMember{Run: g.Run})
+			t.Steps = append(t.Steps, etcdstep.NoMember{Run: g.Run})
 		}
 		tasks = append(tasks, t)
 	}
@@ -329,7 +331,7 @@ func (g Restore) keys(inv inventory.Inventory, p plan.Plan, begun plan.ID) []pla
 	for _, f := range g.Manifest.Files {
 		if backups.Includes(f.Name) && !strings.HasPrefix(f.Name, templates.ConfigDir) {
 			if f.Name == encryption.Path { // the former data of etcd need the present keys
-				steps = append(steps, step.Copied{From: f.Name, To: f.Name + ".before-restore-" + g.Run})
+				steps = append(steps, etcdstep.Copied{From: f.Name, To: f.Name + ".before-restore-" + g.Run})
 			}
 			steps = append(steps, step.Install{Path: f.Name, Mode: f.Mode.Perm(), Blob: g.blob(f.Name)})
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
@@ -55,7 +57,7 @@ func TestRestorePlans(t *testing.T) {
 		for _, task := range p.Tasks {
 			fmt.Fprintf(&text, "%s after %v\n", task.ID(), task.Needs)
 			for _, st := range task.Steps {
-				if _, is := st.(step.Certificate); !is {
+				if _, is := st.(certstep.Certificate); !is {
 					fmt.Fprintf(&text, "  - %s\n", st)
 				}
 			}
@@ -185,7 +187,7 @@ func TestNodesThatAreMissingRegisterAgain(t *testing.T) {
 	stopped := map[string]int{}
 	for _, task := range p.Tasks {
 		for _, st := range task.Steps {
-			if one, is := st.(step.Stopped); is && (one.Unit == "kubelet.service" || one.Unit == "flanneld.service") {
+			if one, is := st.(hoststep.Stopped); is && (one.Unit == "kubelet.service" || one.Unit == "flanneld.service") {
 				stopped[task.Host]++
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/pki"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
@@ -80,7 +80,7 @@ func (s State) memberNames(inv inventory.Inventory) []string {
 // certificates returns the fingerprints of the certificates that machines of a name
 // have had, of those that left before, too.
 func (s State) certificates(host string) []string {
-	all := step.NotedFingerprints(s.Nodes[host].Metadata.Annotations)
+	all := certstep.NotedFingerprints(s.Nodes[host].Metadata.Annotations)
 	for _, r := range s.Revocations {
 		if r.Node == host && s.Time.Before(r.Until) {
 			all = union(all, r.Certificates)

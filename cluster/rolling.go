@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/query"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
@@ -141,7 +141,7 @@ func (g Rolling) hosts(c *Cluster, s State) ([]inventory.Host, error) {
 func (s State) returned(hosts []string) State {
 	s.Nodes = maps.Clone(s.Nodes)
 	for name, n := range s.Nodes {
-		if _, ours := n.Metadata.Annotations[step.CordonNote]; ours && slices.Contains(hosts, name) {
+		if _, ours := n.Metadata.Annotations[apistep.CordonNote]; ours && slices.Contains(hosts, name) {
 			n.Metadata.Annotations, n.Spec.Unschedulable = nil, false
 			s.Nodes[name] = n
 		}

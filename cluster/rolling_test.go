@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 )
@@ -19,7 +19,7 @@ import (
 // maintain marks a node as muster does in maintenance, and after a rollout that has failed.
 func (s *sim) maintain(host string) {
 	n := s.Nodes[host]
-	n.Metadata.Annotations, n.Spec.Unschedulable = map[string]string{step.CordonNote: "true"}, true
+	n.Metadata.Annotations, n.Spec.Unschedulable = map[string]string{apistep.CordonNote: "true"}, true
 	s.Nodes[host] = n
 }
 

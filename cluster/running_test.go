@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd/membership"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
@@ -163,7 +164,7 @@ func (s *sim) do(t *testing.T, p plan.Plan, task plan.Task) {
 	}
 	for _, each := range task.Steps {
 		switch each := each.(type) {
-		case step.MemberAbsent:
+		case etcdstep.MemberAbsent:
 			if i := s.at(each.Member); i >= 0 {
 				if err := membership.Removal(s.Members, s.Members[i]); err != nil {
 					t.Errorf("%s: %v", task.ID(), err)

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube/apiuse"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
@@ -112,7 +113,7 @@ func TestUpgrade(t *testing.T) {
 			change: func(s *cluster.State) {
 				s.Nodes["cp-1"] = tainted(s.Nodes["cp-1"])
 				w := s.Nodes["w-1"]
-				w.Metadata.Annotations, w.Spec.Unschedulable = map[string]string{step.CordonNote: "true"}, true
+				w.Metadata.Annotations, w.Spec.Unschedulable = map[string]string{apistep.CordonNote: "true"}, true
 				s.Nodes["w-1"] = w
 			},
 		},

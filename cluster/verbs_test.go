@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
@@ -200,7 +201,7 @@ func TestMaintenanceOfTwoControlPlanes(t *testing.T) {
 		t.Error(err)
 	}
 	node := s.Nodes["cp-1"]
-	node.Metadata.Annotations = map[string]string{step.CordonNote: "true"}
+	node.Metadata.Annotations = map[string]string{apistep.CordonNote: "true"}
 	s.Nodes["cp-1"] = node
 	if _, err := s.WhileOff(s.State, "cp-2"); err == nil {
 		t.Error("two of three may be turned off")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -22,9 +23,9 @@ func TestEventsOfNodesWhileAStepWaits(t *testing.T) {
 		step step.Step
 		want []string
 	}{
-		"a node":     {step.NodeReady{Node: "w-1"}, []string{"Event of node w-1: " + blocked}},
-		"CoreDNS":    {step.Rollout{Name: "coredns"}, []string{"Event of node w-2: " + full, "Event of node w-1, w-2: " + blocked}},
-		"no subject": {step.Ready{}, nil},
+		"a node":     {apistep.NodeReady{Node: "w-1"}, []string{"Event of node w-1: " + blocked}},
+		"CoreDNS":    {apistep.Rollout{Name: "coredns"}, []string{"Event of node w-2: " + full, "Event of node w-1, w-2: " + blocked}},
+		"no subject": {apistep.Ready{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/pki/encryption"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 )
@@ -92,8 +92,8 @@ func (c Cluster) AllServers() error {
 }
 
 // Keys returns the step that gives a control plane keys for Secrets.
-func (e Encryption) Keys(c Cluster, h inventory.Host, names []string) step.EncryptionKeys {
-	s := step.EncryptionKeys{Owner: templates.KubeUser, Keys: names}
+func (e Encryption) Keys(c Cluster, h inventory.Host, names []string) certstep.EncryptionKeys {
+	s := certstep.EncryptionKeys{Owner: templates.KubeUser, Keys: names}
 	if h.Name == c.ControlPlane().Name {
 		s.New = e.New
 	}

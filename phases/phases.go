@@ -23,6 +23,10 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -95,7 +99,7 @@ type Cluster struct {
 	// PoliciesPostponed leaves the add-on network-policies as it is, although Inventory lacks it.
 	PoliciesPostponed bool
 	// DependentClaims are those that Kubernetes deletes with objects of the manifests and charts.
-	DependentClaims []step.DependentClaim
+	DependentClaims []manifeststep.DependentClaim
 	// Former are control planes that run and that the inventory does not have as such.
 	Former []string
 	// Unregistered are hosts of the cluster without a node, which was deleted, or is missing
@@ -143,13 +147,13 @@ func (c Cluster) ControlPlanes() []inventory.Host { return c.WithRole(inventory.
 // UpgradeBackup returns the step with which an upgrade begins, and its host: the first control plane
 // that creates backups. ok is false if none does. A backup of the last hour is enough, so that a run
 // that was interrupted continues without another one.
-func (c Cluster) UpgradeBackup() (on string, s step.Backup, ok bool) {
+func (c Cluster) UpgradeBackup() (on string, s etcdstep.Backup, ok bool) {
 	for _, h := range c.ControlPlanes() {
 		if len(c.Facts[h.Name].BackupRecipients) > 0 {
-			return h.Name, step.Backup{Within: time.Hour}, true
+			return h.Name, etcdstep.Backup{Within: time.Hour}, true
 		}
 	}
-	return "", step.Backup{}, false
+	return "", etcdstep.Backup{}, false
 }
 
 // ControlPlane returns the control plane on which tasks run that need only the API, and
@@ -217,7 +221,7 @@ func (c Cluster) Start(h inventory.Host, s units.Service) step.List {
 	if !slices.Contains(c.Unregistered, h.Name) {
 		return step.List{s.Step()}
 	}
-	return step.List{step.Stopped{Unit: s.Unit}, s.Step()}
+	return step.List{hoststep.Stopped{Unit: s.Unit}, s.Step()}
 }
 
 // ServiceIP returns the nth address of each service CIDR, in their order, for Services
@@ -333,8 +337,8 @@ func (c Cluster) Valid(r pki.Request) pki.Request {
 }
 
 // Leaf returns the step that creates a certificate in its usual place.
-func (c Cluster) Leaf(r pki.Request, owner string) step.Certificate {
-	s := step.Certificate{
+func (c Cluster) Leaf(r pki.Request, owner string) certstep.Certificate {
+	s := certstep.Certificate{
 		Request: c.Valid(r), CertPath: PKI(r.CertFile()), KeyPath: PKI(r.KeyFile()), CAPath: PKI(r.CA.CertFile()), Owner: owner,
 	}
 	if presented := pki.APIServer(nil, nil); c.CARotation.Present || r.Name != presented.Name {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 )
 
 // Admit appends the step with which the pods of an object of the inventory pass Pod Security, if they need one
@@ -15,9 +16,9 @@ func (c Cluster) Admit(steps step.List, o objects.Object) step.List {
 	if !c.PodSecurity.LabelsNamespaces() {
 		return steps
 	}
-	label, needed := step.PrivilegedFor(c.AsAdmin(), o, "default")
+	label, needed := manifeststep.PrivilegedFor(c.AsAdmin(), o, "default")
 	labelled := func(s step.Step) bool {
-		earlier, is := s.(step.PrivilegedNamespace)
+		earlier, is := s.(manifeststep.PrivilegedNamespace)
 		return is && earlier.Name == label.Name
 	}
 	if !needed || slices.ContainsFunc(steps, labelled) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -29,7 +30,7 @@ func TestPhases(t *testing.T) {
 func TestRestartsAndDrains(t *testing.T) {
 	f := newFleet(t)
 	drain, restart := task("a/drain"), task("b/unit")
-	drain.Steps = append(drain.Steps, step.Drain{Node: "w-1"})
+	drain.Steps = append(drain.Steps, apistep.Drain{Node: "w-1"})
 	f.events["a/drain"] = []step.Event{{Index: 0, State: step.Unchanged}, {Index: 1, State: step.WouldChange, Restarts: true}}
 	restart.For = "w-2"
 	f.events["b/unit"] = []step.Event{{State: step.WouldChange}, {State: step.Unknown, Restarts: true}}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 // Agent is the connection to one host's muster-node.
@@ -240,7 +241,7 @@ func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 // wouldChange notes a step that a check has found not to be done.
 func (s *state) wouldChange(e step.Event) {
 	s.pending = append(s.pending, e)
-	if d, drains := s.task.Step(e).(step.Drain); drains {
+	if d, drains := s.task.Step(e).(apistep.Drain); drains {
 		s.drains = append(s.drains, d.Node)
 		return
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 )
 
 const standardOf = `{.metadata.labels.pod-security\.kubernetes\.io/enforce}`
@@ -31,7 +32,7 @@ func TestPresentWorkloadsAreAdmittedOnce(t *testing.T) {
 	w := newWorld(t)
 	w.create(namespace("needs", ""), nightly("needs", hostPath), namespace("modest", ""), nightly("modest", "emptyDir: {}"),
 		namespace("strict", "pod-security.kubernetes.io/enforce: baseline"), nightly("strict", hostPath))
-	admit := step.WorkloadsAdmitted{As: server.As, Once: true}
+	admit := manifeststep.WorkloadsAdmitted{As: server.As, Once: true}
 	if _, shown := step.Inspect(t.Context(), w.Host, admit); !strings.Contains(shown, "CronJob nightly has a hostPath volume") {
 		t.Errorf("the plan shows %q", shown)
 	}
@@ -84,13 +85,13 @@ func TestOwnersOfClaimsAreDeletedOnlyWithConsent(t *testing.T) {
 	m.ownClaim("stock")
 	m.fails(charts(m.chart("shop", setting("shop", "a"))+", namespace: default"), "the upgrade would delete the Database stock")
 
-	all, err := step.DependentClaims(host.Reader(t.Context(), m.Host.API, server.As))
+	all, err := manifeststep.DependentClaims(host.Reader(t.Context(), m.Host.API, server.As))
 	m.must(err)
-	keeps := step.ManifestsPruned{Objects: []step.Manifest{{APIVersion: "example.org/v2", Kind: "Database", Name: "orders"}}, Releases: []string{"default/shop"}}
+	keeps := manifeststep.ManifestsPruned{Objects: []manifeststep.Manifest{{APIVersion: "example.org/v2", Kind: "Database", Name: "orders"}}, Releases: []string{"default/shop"}}
 	if lost := keeps.Deletes(all); len(lost) > 0 {
 		t.Errorf("with both owners in the inventory: %v", lost)
 	}
-	prune := step.ManifestsPruned{As: server.As}
+	prune := manifeststep.ManifestsPruned{As: server.As}
 	lost := prune.Deletes(all)
 	if want := "[the claim default/orders, which belongs to the Database orders the claim default/stock, which belongs to the Database stock]"; fmt.Sprint(lost) != want {
 		t.Fatalf("the losses are %v", lost)

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 )
 
 // trust gives the host the certificate of one of its fake CAs, and returns its path.
@@ -33,11 +34,11 @@ func TestTLSSecret(t *testing.T) {
 	w := newWorld(t)
 	request := pki.PodServer("default", "webhook")
 	w.trust(request.CA)
-	secret := step.TLSSecret{As: server.As, Namespace: "default", Name: "webhook", Request: request}
+	secret := certstep.TLSSecret{As: server.As, Namespace: "default", Name: "webhook", Request: request}
 	w.converge(secret)
 	w.has("secret/webhook", "{.type}", "kubernetes.io/tls")
 	issued := w.Host.Now()
-	for days, want := range map[int]string{244: step.RenewalDue, 275: ""} { // due, and overdue
+	for days, want := range map[int]string{244: certstep.RenewalDue, 275: ""} { // due, and overdue
 		w.Host.Now = func() time.Time { return issued.AddDate(0, 0, days) }
 		if _, got := step.Inspect(t.Context(), w.Host, secret); got != want {
 			t.Errorf("after %d days the difference is %q, want %q", days, got, want)
@@ -49,7 +50,7 @@ func TestFingerprints(t *testing.T) {
 	w := newWorld(t)
 	w.readyNode("noted")
 	path := w.trust(pki.Kubernetes)
-	w.converge(step.Fingerprints{As: server.As, Node: "noted", Certs: []string{path}})
+	w.converge(certstep.Fingerprints{As: server.As, Node: "noted", Certs: []string{path}})
 	cert, _ := pem.Decode([]byte(w.Read(path)))
 	if got := w.kubectl("get node/noted -o=jsonpath={.metadata.annotations}"); !strings.Contains(got, fmt.Sprintf("%x", sha256.Sum256(cert.Bytes))) {
 		t.Errorf("the fingerprint is not in %s", got)
@@ -66,13 +67,13 @@ func TestPublishedCAs(t *testing.T) {
 	w.Write(w.trust(pki.Kubernetes), 0o644, string(current))
 	former := w.Read(w.trust(pki.FrontProxy))
 	w.kubectl("patch "+object+" -p", fmt.Sprintf(`{"data": {"client-ca-file": %q}}`, former+string(current)))
-	w.converge(step.PublishedCAs{As: server.As})
+	w.converge(certstep.PublishedCAs{As: server.As})
 	w.has(object, "{.data.client-ca-file}", strings.TrimSpace(string(current)))
 }
 
 func TestRetireKeysRewritesAnImmutableSecret(t *testing.T) {
 	w := newWorld(t)
 	w.create("{apiVersion: v1, kind: Secret, metadata: {name: sealed}, immutable: true, data: {a: Yg==}}")
-	w.converge(step.RetireKeys{As: server.As, EncryptionKeys: step.EncryptionKeys{Keys: []string{encryption.NewName("", w.Clock)}}})
+	w.converge(certstep.RetireKeys{As: server.As, EncryptionKeys: certstep.EncryptionKeys{Keys: []string{encryption.NewName("", w.Clock)}}})
 	w.has("secret/sealed", "{.data.a}", "Yg==")
 }

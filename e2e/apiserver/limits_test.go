@@ -15,6 +15,8 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/kubelet"
 )
@@ -105,7 +107,7 @@ func TestConfigMapOfFiveThousandHosts(t *testing.T) {
 	}
 
 	for year := range years {
-		change := step.Entries{As: server.As, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Data: make(map[string]string)}
+		change := apistep.Entries{As: server.As, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Data: make(map[string]string)}
 		for i := year * perYear; i < (year+1)*perYear; i++ {
 			change.Drop = append(change.Drop, worker(i))
 			change.Data[worker(hosts+i)] = "198.51.100.100"
@@ -122,11 +124,11 @@ func TestConfigMapOfFiveThousandHosts(t *testing.T) {
 }
 
 // runJob applies a version of a Job that deletes itself, and deletes it as Kubernetes would after its end.
-func (w world) runJob(version int) step.Manifest {
+func (w world) runJob(version int) manifeststep.Manifest {
 	w.T.Helper()
-	job := step.Manifest{As: server.As, APIVersion: "batch/v1", Kind: "Job", Name: "migrate", File: "app.yaml", YAML: fmt.Sprintf(`{apiVersion: batch/v1, kind: Job,
+	job := manifeststep.Manifest{As: server.As, APIVersion: "batch/v1", Kind: "Job", Name: "migrate", File: "app.yaml", YAML: fmt.Sprintf(`{apiVersion: batch/v1, kind: Job,
   metadata: {name: migrate}, spec: {ttlSecondsAfterFinished: 0, suspend: true, template: {spec: {restartPolicy: Never, containers: [{name: c, image: "i:%d"}]}}}}`, version)}
-	w.converge(job, step.ManifestsReady{As: server.As, File: job.File, Objects: []step.Manifest{job}, Timeout: time.Minute})
+	w.converge(job, manifeststep.ManifestsReady{As: server.As, File: job.File, Objects: []manifeststep.Manifest{job}, Timeout: time.Minute})
 	w.kubectl("delete job/migrate")
 	w.done(job, true)
 	return job

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 )
 
 // manifests returns a step for each object of a file.
@@ -23,7 +24,7 @@ func (w world) manifests(namespace, text string) (steps []step.Step) {
 		w.T.Fatalf("%v:\n%s", err, text)
 	}
 	for _, o := range all {
-		steps = append(steps, step.Manifest{As: server.As, APIVersion: o.APIVersion, Kind: o.Kind, Namespace: namespace, Name: o.Name, YAML: o.YAML})
+		steps = append(steps, manifeststep.Manifest{As: server.As, APIVersion: o.APIVersion, Kind: o.Kind, Namespace: namespace, Name: o.Name, YAML: o.YAML})
 	}
 	return steps
 }

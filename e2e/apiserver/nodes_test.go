@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 const ready = `{conditions: [{type: Ready, status: "True"}]}`
@@ -22,12 +24,12 @@ func (w world) readyNode(name string) {
 func TestCordon(t *testing.T) {
 	w := newWorld(t)
 	w.readyNode("cordon")
-	w.converge(step.Cordon{As: server.As, Node: "cordon", On: true})
+	w.converge(apistep.Cordon{As: server.As, Node: "cordon", On: true})
 	w.has("node/cordon", "{.spec.unschedulable}", "true")
-	w.converge(step.Cordon{As: server.As, Node: "cordon"})
+	w.converge(apistep.Cordon{As: server.As, Node: "cordon"})
 	w.has("node/cordon", "{.spec.unschedulable}", "")
 	w.kubectl("cordon cordon")
-	w.done(step.Cordon{As: server.As, Node: "cordon"}, true)
+	w.done(apistep.Cordon{As: server.As, Node: "cordon"}, true)
 }
 
 func TestCordonOfAnOperatorStays(t *testing.T) {
@@ -35,15 +37,15 @@ func TestCordonOfAnOperatorStays(t *testing.T) {
 	w.readyNode("theirs")
 	// As an install does. The API server tracks no owners for an object that was created without fields.
 	w.converge(step.Object{As: server.As, Path: "/api/v1/nodes", Name: "theirs", YAML: "{apiVersion: v1, kind: Node, metadata: {name: theirs, labels: {a: b}}}"})
-	w.converge(step.Cordon{As: server.As, Node: "theirs", On: true})
+	w.converge(apistep.Cordon{As: server.As, Node: "theirs", On: true})
 	w.kubectl("uncordon theirs")
 	w.kubectl("cordon theirs")
-	w.converge(step.Cordon{As: server.As, Node: "theirs"})
+	w.converge(apistep.Cordon{As: server.As, Node: "theirs"})
 	w.has("node/theirs", "{.spec.unschedulable}", "true")
 
 	w.kubectl("uncordon theirs")
-	w.converge(step.Cordon{As: server.As, Node: "theirs", On: true})
-	w.converge(step.Cordon{As: server.As, Node: "theirs"})
+	w.converge(apistep.Cordon{As: server.As, Node: "theirs", On: true})
+	w.converge(apistep.Cordon{As: server.As, Node: "theirs"})
 	w.has("node/theirs", "{.spec.unschedulable}", "")
 }
 
@@ -52,28 +54,28 @@ func TestTaints(t *testing.T) {
 	w := newWorld(t)
 	w.readyNode("taints")
 	w.kubectl("taint node taints gpu=theirs:PreferNoSchedule")
-	ours := step.Taints{As: server.As, Node: "taints", Taints: []step.Taint{{Key: "gpu", Value: "ours", Effect: "NoSchedule"}}}
+	ours := apistep.Taints{As: server.As, Node: "taints", Taints: []apistep.Taint{{Key: "gpu", Value: "ours", Effect: "NoSchedule"}}}
 	w.converge(ours)
 	w.has("node/taints", values, "theirs ours")
 	w.kubectl("taint node taints --overwrite gpu=changed:NoSchedule")
 	w.converge(ours)
 	w.has("node/taints", values, "theirs ours")
-	w.converge(step.Taints{As: server.As, Node: "taints"})
+	w.converge(apistep.Taints{As: server.As, Node: "taints"})
 	w.has("node/taints", values, "theirs")
 }
 
 func TestDeadNode(t *testing.T) {
 	w := newWorld(t)
 	w.readyNode("dead")
-	out := step.OutOfService{As: server.As, Node: "dead", On: true}
+	out := apistep.OutOfService{As: server.As, Node: "dead", On: true}
 	w.refuses(out, "is Ready")
 	w.setStatus("node/dead", "{conditions: [{type: Ready, status: Unknown}]}")
 	w.converge(out)
 	w.has("node/dead", "{.spec.taints[*].value}", "nodeshutdown")
-	w.converge(step.OutOfService{As: server.As, Node: "dead"})
+	w.converge(apistep.OutOfService{As: server.As, Node: "dead"})
 	w.has("node/dead", "{.spec.taints[*].value}", "")
 
-	absent := step.NodeAbsent{As: server.As, Node: "dead", UID: "of-an-earlier-machine", Timeout: time.Minute}
+	absent := apistep.NodeAbsent{As: server.As, Node: "dead", UID: "of-an-earlier-machine", Timeout: time.Minute}
 	if err := absent.Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
 	}
@@ -89,9 +91,9 @@ func TestDrainRespectsABudget(t *testing.T) {
 	w.setStatus("pod/db", strings.Replace(ready, "{", "{phase: Running, ", 1))
 	w.kubectl("create pdb keep-one --selector=app=db --min-available=1")
 	w.kubectl("wait pdb/keep-one --for=jsonpath={.status.currentHealthy}=1")
-	w.converge(step.Cordon{As: server.As, Node: "drain", On: true})
+	w.converge(apistep.Cordon{As: server.As, Node: "drain", On: true})
 	w.kubectl("wait node/drain", `--for=jsonpath={.spec.taints[?(@.key=="node.kubernetes.io/unschedulable")]}`)
-	drain := step.Drain{As: server.As, Node: "drain", Timeout: 3 * time.Second}
+	drain := apistep.Drain{As: server.As, Node: "drain", Timeout: 3 * time.Second}
 	w.refuses(drain, "no controller")
 	drain.DeleteUnmanaged = true
 	w.refuses(drain, "keep-one")
@@ -108,10 +110,10 @@ func TestReleasedDaemonSetLeavesANode(t *testing.T) {
 	w.create(`{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: proxy}, spec: {selector: {matchLabels: {app: proxy}},
   template: {metadata: {labels: {app: proxy}}, spec: {nodeName: adopted, terminationGracePeriodSeconds: 0, containers: [{name: c, image: i}]}}}}`)
 	const wait = "wait daemonset/proxy --for=jsonpath={.status.currentNumberScheduled}="
-	w.converge(step.DaemonSetReleased{As: server.As, DaemonSet: step.DaemonSet{Namespace: "default", Name: "proxy"}})
+	w.converge(adoptstep.DaemonSetReleased{As: server.As, DaemonSet: adoptstep.DaemonSet{Namespace: "default", Name: "proxy"}})
 	w.kubectl(wait + "1")
-	w.converge(step.ReleasedLabel{As: server.As, Node: "adopted", On: true})
+	w.converge(adoptstep.ReleasedLabel{As: server.As, Node: "adopted", On: true})
 	w.kubectl(wait + "0")
-	w.converge(step.ReleasedLabel{As: server.As, Node: "adopted"})
+	w.converge(adoptstep.ReleasedLabel{As: server.As, Node: "adopted"})
 	w.kubectl(wait + "1")
 }

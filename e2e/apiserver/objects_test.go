@@ -11,6 +11,8 @@ import (
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 )
 
 const configMaps = "/api/v1/namespaces/default/configmaps"
@@ -32,7 +34,7 @@ func TestObject(t *testing.T) {
 func TestEntries(t *testing.T) {
 	w := newWorld(t)
 	for _, key := range []string{"a", "b"} {
-		w.converge(step.Entries{As: server.As, Path: configMaps, Name: "entries", Data: map[string]string{key: "1"}})
+		w.converge(apistep.Entries{As: server.As, Path: configMaps, Name: "entries", Data: map[string]string{key: "1"}})
 	}
 	w.has("configmap/entries", "{.data}", `{"a":"1","b":"1"}`)
 }
@@ -54,36 +56,36 @@ func definition(plural, group, kind string) string {
 
 func TestManifests(t *testing.T) {
 	w := newWorld(t)
-	widget := func(name string) step.Manifest {
-		return step.Manifest{As: server.As, APIVersion: "example.org/v1", Kind: "Widget", Name: name, File: "a.yaml",
+	widget := func(name string) manifeststep.Manifest {
+		return manifeststep.Manifest{As: server.As, APIVersion: "example.org/v1", Kind: "Widget", Name: name, File: "a.yaml",
 			YAML: "apiVersion: example.org/v1\nkind: Widget\nmetadata: {name: " + name + ", labels: {a: b}}"}
 	}
-	w.converge(step.Manifest{As: server.As, APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition", Name: "widgets.example.org", File: "a.yaml",
+	w.converge(manifeststep.Manifest{As: server.As, APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition", Name: "widgets.example.org", File: "a.yaml",
 		YAML: definition("widgets", "example.org", "Widget")}, widget("former"), widget("kept"), widget("shared"))
 	server.Kubectl(t, widget("shared").YAML, "apply", "--server-side", "-f", "-")
-	w.converge(step.ManifestsPruned{As: server.As, Objects: []step.Manifest{widget("kept")}})
+	w.converge(manifeststep.ManifestsPruned{As: server.As, Objects: []manifeststep.Manifest{widget("kept")}})
 	w.has("widgets", "{.items[*].metadata.name}", "kept shared")
 }
 
 func TestAddonIsSwitchedOff(t *testing.T) {
 	w := newWorld(t)
 	w.kubectl("create configmap theirs")
-	w.refuses(step.AddonObjects{As: server.As, Addon: "a", Objects: []string{configMaps + "/theirs"}}, "theirs")
+	w.refuses(manifeststep.AddonObjects{As: server.As, Addon: "a", Objects: []string{configMaps + "/theirs"}}, "theirs")
 
 	const kind = "challenges.acme.cert-manager.io"
 	w.converge(
-		step.AddonObjects{As: server.As, Addon: "a", Objects: []string{kube.Definitions + "/" + kind, "/apis/metallb.io/v1beta1/namespaces/default/ipaddresspools/p"}},
+		manifeststep.AddonObjects{As: server.As, Addon: "a", Objects: []string{kube.Definitions + "/" + kind, "/apis/metallb.io/v1beta1/namespaces/default/ipaddresspools/p"}},
 		step.Object{As: server.As, Path: kube.Definitions, Name: kind, YAML: definition("challenges", "acme.cert-manager.io", "Challenge")},
-		step.Manifest{As: server.As, APIVersion: "acme.cert-manager.io/v1", Kind: "Challenge", Name: "c",
+		manifeststep.Manifest{As: server.As, APIVersion: "acme.cert-manager.io/v1", Kind: "Challenge", Name: "c",
 			YAML: "{apiVersion: acme.cert-manager.io/v1, kind: Challenge, metadata: {name: c, finalizers: [example.org/held]}}"},
 	)
 	w.create("{apiVersion: v1, kind: Service, metadata: {name: balanced, annotations: {metallb.io/ip-allocated-from-pool: p}}, spec: {type: LoadBalancer, ports: [{port: 80}]}}")
 	w.setStatus("service/balanced", "{loadBalancer: {ingress: [{ip: 192.0.2.1}]}}")
 
-	w.converge(step.AddonsOff{As: server.As})
+	w.converge(manifeststep.AddonsOff{As: server.As})
 	w.has("service/balanced", "{.status.loadBalancer.ingress}{.metadata.annotations}", "")
 	w.has("challenge/c", "{.kind}{.metadata.deletionTimestamp}", "Challenge")
-	w.converge(step.AddonPruned{As: server.As, Addon: "a", DeleteData: true})
+	w.converge(manifeststep.AddonPruned{As: server.As, Addon: "a", DeleteData: true})
 	w.kubectl("wait --for=delete crd/" + kind)
 }
 
@@ -93,7 +95,7 @@ func TestAddonClaim(t *testing.T) {
 		`{apiVersion: v1, kind: PersistentVolume, metadata: {name: disk},
   spec: {storageClassName: disks, capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], local: {path: /data},
     nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [left]}]}]}}}}`)
-	claim := step.AddonClaim{As: server.As, Addon: "logs", Class: "disks", Size: "1Gi",
+	claim := manifeststep.AddonClaim{As: server.As, Addon: "logs", Class: "disks", Size: "1Gi",
 		YAML: "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: logs}, spec: {storageClassName: disks, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}"}
 	const object = "-n kube-system pvc/logs"
 	w.converge(claim)
@@ -101,7 +103,7 @@ func TestAddonClaim(t *testing.T) {
 	claim.Size = "2Gi"
 	w.converge(claim)
 	w.has(object, "{.spec.resources.requests.storage}", "2Gi")
-	w.converge(step.NoAddonClaims{As: server.As, Node: "left", Timeout: time.Minute})
+	w.converge(manifeststep.NoAddonClaims{As: server.As, Node: "left", Timeout: time.Minute})
 	w.lacks(object)
 }
 
@@ -111,7 +113,7 @@ func TestDroppedEntryLeavesNoManager(t *testing.T) {
 		text := "{apiVersion: v1, kind: ConfigMap, metadata: {name: hosts}, data: {" + name + ": address}}"
 		w.converge(step.Object{As: server.As, Path: kube.SystemConfigMaps, Name: "hosts", YAML: text, Manager: name})
 	}
-	w.converge(step.Entries{As: server.As, Path: kube.SystemConfigMaps, Name: "hosts", Drop: []string{"leaves"}})
+	w.converge(apistep.Entries{As: server.As, Path: kube.SystemConfigMaps, Name: "hosts", Drop: []string{"leaves"}})
 	if got := w.kubectl("get -n kube-system configmap/hosts --show-managed-fields -o jsonpath={..manager}"); got != "stays" {
 		t.Errorf("the managers are %s", got)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 )
@@ -39,7 +40,7 @@ func (w world) leave(before []pki.Revocation, from, to int, now time.Time) []pki
 		case step.Object:
 			s.As = server.As
 			err = errors.Join(err, s.Do(w.T.Context(), w.Host))
-		case step.Entries:
+		case apistep.Entries:
 			s.As = server.As
 			err = errors.Join(err, s.Do(w.T.Context(), w.Host))
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/credentials/sops"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/addons"
@@ -77,10 +78,10 @@ func (m team) steps(keys string) (all step.List) {
 	for _, task := range tasks {
 		for _, s := range task.Steps {
 			switch s := s.(type) {
-			case step.ManifestsReady:
+			case manifeststep.ManifestsReady:
 				s.Timeout = 5 * time.Second
 				all = append(all, s)
-			case step.Manifest, step.Chart, step.ManifestsAccepted, step.PrivilegedNamespace:
+			case manifeststep.Manifest, manifeststep.Chart, manifeststep.ManifestsAccepted, manifeststep.PrivilegedNamespace:
 				all = append(all, s)
 			}
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/shim/supervisor"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/revision"
@@ -180,7 +181,7 @@ func TestStoredFieldsHaveExplicitNames(t *testing.T) {
 	}
 	inverses := step.List{
 		step.File{}, step.Absent{}, step.Link{}, step.Directory{}, step.Sysctl{}, step.Unit{}, step.Together{},
-		step.Object{}, step.NoObject{}, step.Taints{}, step.Firewall{},
+		step.Object{}, step.NoObject{}, apistep.Taints{}, step.Firewall{},
 	}
 	for _, s := range inverses {
 		stored = append(stored, reflect.TypeOf(s))

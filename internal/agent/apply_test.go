@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 var (
@@ -73,7 +73,7 @@ func TestApplyChecks(t *testing.T) {
 	h.Write("/etc/systemd/system/app.service", 0o644, "[Service]\n")
 	h.Units.Fail = errors.New("no answer")
 	before := h.Tree()
-	condition := step.Ready{Path: "/readyz", Timeout: time.Hour}
+	condition := apistep.Ready{Path: "/readyz", Timeout: time.Hour}
 	err := h.agent.Apply(t.Context(), step.List{right, wrong, step.Unit{Name: "app.service"}, condition, later}, true, h.emit)
 	want := "0 right file /etc/right\n1 would file /etc/wrong\n2 unknown unit app.service\n4 would file /etc/later"
 	if err != nil || states(h.events) != want || h.Tree() != before {
@@ -166,8 +166,8 @@ func TestApplyWithoutListener(t *testing.T) {
 	}
 }
 
-func waiting(h *testHost, within time.Duration) step.Healthy {
-	return step.Healthy{Argv: []string{"health"}, Unit: "app.service", Timeout: within}
+func waiting(h *testHost, within time.Duration) apistep.Healthy {
+	return apistep.Healthy{Argv: []string{"health"}, Unit: "app.service", Timeout: within}
 }
 
 func TestConditionInTime(t *testing.T) {
@@ -210,7 +210,7 @@ func TestConditionTooLate(t *testing.T) {
 
 // slowly fails to answer once, and then answers that it does not hold yet.
 type slowly struct {
-	step.Healthy
+	apistep.Healthy
 	asked *int
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 )
 
 // What a check has put aside is back after a reset, also when the cluster has
@@ -18,7 +19,7 @@ func TestResetMovesBack(t *testing.T) {
 	h.Write("/var/lib/etcd/member/snap/db", 0o600, "another cluster's")
 	h.Write("/etc/cni/net.d/10-flannel.conflist", 0o644, "{}")
 	before := h.Tree()
-	h.mustApply(step.Aside{Path: "/var/lib/etcd"}, step.Absent{Path: "/etc/cni/net.d/10-flannel.conflist"})
+	h.mustApply(hoststep.Aside{Path: "/var/lib/etcd"}, step.Absent{Path: "/etc/cni/net.d/10-flannel.conflist"})
 	if h.Exists("/var/lib/etcd") || h.Exists("/etc/cni/net.d/10-flannel.conflist") {
 		t.Fatal("not put aside")
 	}
@@ -50,7 +51,7 @@ func TestResetMovesBackTwice(t *testing.T) {
 			h.Write("/var/lib/etcd/member/snap/db", 0o600, "another cluster's")
 			h.Write("/etc/kubernetes/admin.conf", 0o600, "another cluster's")
 			before := h.Tree("/run")
-			h.mustApply(step.Aside{Path: "/var/lib/etcd"}, step.Aside{Path: "/etc/kubernetes"})
+			h.mustApply(hoststep.Aside{Path: "/var/lib/etcd"}, hoststep.Aside{Path: "/etc/kubernetes"})
 			h.mustApply(install...)
 			if err := h.agent.ReplayFrom(t.Context(), first); err != nil {
 				t.Fatal(err)
@@ -71,7 +72,7 @@ func TestResetMovesBackTwice(t *testing.T) {
 func TestResetLeavesOthersAlone(t *testing.T) {
 	for name, steps := range map[string]step.List{
 		"never installed": nil,
-		"after a check":   {step.Aside{Path: "/var/lib/etcd"}},
+		"after a check":   {hoststep.Aside{Path: "/var/lib/etcd"}},
 	} {
 		h := newHost(t)
 		h.Write("/var/lib/etcd/member/snap/db", 0o600, "another cluster's")
@@ -103,7 +104,7 @@ func TestAsideNameTaken(t *testing.T) {
 	mkdir(h, "/srv/etcd", 0o700)
 	link(h, "/var/lib/etcd", "/srv/etcd")
 	before := h.Tree("/run")
-	events, err := h.apply(step.Aside{Path: "/var/lib/etcd"})
+	events, err := h.apply(hoststep.Aside{Path: "/var/lib/etcd"})
 	if err == nil || !strings.Contains(events[0].Cause, "/var/lib/etcd.before-muster exists already: move it away first") {
 		t.Errorf("got %v, %+v", err, events)
 	}
@@ -123,7 +124,7 @@ func TestResetPathTaken(t *testing.T) {
 	} {
 		h := newHost(t)
 		h.Write("/etc/kubernetes/admin.conf", 0o600, "another cluster's")
-		h.mustApply(step.Aside{Path: "/etc/kubernetes"})
+		h.mustApply(hoststep.Aside{Path: "/etc/kubernetes"})
 		take(h)
 		before := h.Tree("/run", "/var/lib/muster")
 		left := strings.Join(h.resetLeaves(), "\n")

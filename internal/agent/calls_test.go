@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/kube/apiuse"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/templates"
 )
@@ -150,7 +151,7 @@ func TestLockCall(t *testing.T) {
 
 func TestSign(t *testing.T) {
 	h := newHost(t)
-	ca := step.Authority{CA: pki.Kubernetes, CertPath: agent.PKIDir + "/ca.crt", KeyPath: agent.PKIDir + "/ca.key"}
+	ca := certstep.Authority{CA: pki.Kubernetes, CertPath: agent.PKIDir + "/ca.crt", KeyPath: agent.PKIDir + "/ca.key"}
 	h.mustApply(ca)
 	s := h.dial()
 	key, err := pki.NewKey()

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/agent/records"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan/history"
 )
@@ -109,7 +110,7 @@ func TestKilledRunIsUnfinishedUntilAnotherCompletesIt(t *testing.T) {
 func TestRecordHasNoArgumentsOfACommand(t *testing.T) {
 	h := newHost(t)
 	h.Exec.Programs["systemd-run"] = func(context.Context, io.Reader, []string) (string, error) { return "", errors.New("token=hunter3") }
-	if h.execute(newRun(), "task", step.Command{Argv: []string{"login", "hunter2"}, Run: "1"}) == nil {
+	if h.execute(newRun(), "task", hoststep.Command{Argv: []string{"login", "hunter2"}, Run: "1"}) == nil {
 		t.Fatal("no error")
 	}
 	if got := h.recorded(); strings.Contains(got, "hunter") || !strings.Contains(got, "token=[masked]") {

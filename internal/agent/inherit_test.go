@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -26,7 +27,7 @@ func TestResetAfterAdoption(t *testing.T) {
 	}
 	h.mustApply(
 		step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true},
-		step.Inherit{Directories: []string{"/etc/kubernetes", "/var/lib/kubelet", "/var/lib/etcd"}, Units: []string{"kubelet.service"}},
+		adoptstep.Inherit{Directories: []string{"/etc/kubernetes", "/var/lib/kubelet", "/var/lib/etcd"}, Units: []string{"kubelet.service"}},
 		step.File{Path: key, Mode: 0o600, Data: "the same secret"},
 		step.Directory{Path: "/var/lib/kubelet", Mode: 0o750, Whole: true},
 		step.File{Path: unit, Mode: 0o644, Data: "muster's\n"},
@@ -60,7 +61,7 @@ func TestHandoverOutlivesTheOperator(t *testing.T) {
 	served := make(chan struct{})
 	go func() { _ = h.agent.ServeFor(t.Context(), node, 100*time.Millisecond); close(served) }()
 	go func() {
-		steps := step.List{step.Takeover{Pods: []step.StaticPod{{Manifest: "/etc/kubernetes/manifests/a.yaml", Port: 1, Unit: step.Unit{Name: "a.service"}}}}}
+		steps := step.List{adoptstep.Takeover{Pods: []adoptstep.StaticPod{{Manifest: "/etc/kubernetes/manifests/a.yaml", Port: 1, Unit: step.Unit{Name: "a.service"}}}}}
 		_ = protocol.Stream(context.Background(), muster, protocol.Request{Op: protocol.OpApply, Steps: steps}, func(step.Event) {})
 	}()
 	<-begun

@@ -23,8 +23,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/compact"
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
@@ -389,7 +389,7 @@ func (j *Journal) capture(ctx context.Context, h *host.Host, t step.Touch) (*Bef
 	case step.TouchMoved:
 		b.Existed = true
 		// A file that has the backup name already is not what a reset should restore.
-		return b, step.AsideFree(h, t.Name)
+		return b, hoststep.AsideFree(h, t.Name)
 	case step.TouchSysctl:
 		value, err := os.ReadFile(h.Path(step.SysctlPath(t.Name)))
 		if errors.Is(err, fs.ErrNotExist) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 )
 
 const journalFile = "/var/lib/muster/journal.ndjson"
@@ -90,7 +91,7 @@ func TestJournalKinds(t *testing.T) {
 	h.mustApply(
 		step.Sysctl{Key: "net.ipv4.ip_forward", Value: "1"},
 		step.Unit{Name: "app.service"},
-		step.User{Name: "etcd"},
+		hoststep.User{Name: "etcd"},
 		step.Link{Path: "/usr/local/bin/app", Target: "/new"},
 		step.Directory{Path: "/var/log", Mode: 0o700},
 	)
@@ -124,7 +125,7 @@ func TestJournalKinds(t *testing.T) {
 func TestJournalCannotAskForUser(t *testing.T) {
 	h := newHost(t)
 	h.Users.Fail = errors.New("no answer")
-	if err := h.agent.Journal.Intend(t.Context(), h.Host, h.kernel, step.User{Name: "etcd"}); !errors.Is(err, h.Users.Fail) {
+	if err := h.agent.Journal.Intend(t.Context(), h.Host, h.kernel, hoststep.User{Name: "etcd"}); !errors.Is(err, h.Users.Fail) {
 		t.Errorf("got %v", err)
 	}
 	if got := befores(h); len(got) > 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/agent/records"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/plan/history"
 )
 
@@ -37,7 +38,7 @@ func TestJournalOfTenYears(t *testing.T) {
 	h.mustApply(conf("a"), step.File{Path: "/etc/other.conf", Mode: 0o644})
 	states := befores(h)
 
-	read := step.List{conf(""), step.Module{Name: "br_netfilter"}, step.Firewall{}, step.PolicyModule{}, step.NoSwap{}}
+	read := step.List{conf(""), step.Module{Name: "br_netfilter"}, step.Firewall{}, step.PolicyModule{}, hoststep.NoSwap{}}
 	ends := slices.Concat(read, read)
 	for i := range 10 * 365 * 20 / 2 {
 		ends = append(ends, step.Object{Path: "/api/v1/nodes", Name: fmt.Sprintf("worker-%05d", i)}, step.File{Path: fmt.Sprintf("/etc/muster/hosts/worker-%05d", i)})

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/agent/records"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -37,7 +38,7 @@ func changedTwice(t *testing.T) *testHost {
 	unit := step.Unit{Name: "app.service", Inputs: []string{"/etc/app.conf"}}
 	h.succeed(t, conf("old\n"), step.File{Path: appUnit, Mode: 0o644, Data: "unit\n"}, step.File{Path: "/etc/former.conf", Mode: 0o644, Data: "former\n"},
 		step.Sysctl{Key: "vm.a", Value: "2"}, unit, settingsObject("a", "size: old"))
-	for _, s := range (step.List{step.Module{Name: "br_netfilter"}, step.Firewall{}, step.PolicyModule{}, step.NoSwap{}}) {
+	for _, s := range (step.List{step.Module{Name: "br_netfilter"}, step.Firewall{}, step.PolicyModule{}, hoststep.NoSwap{}}) {
 		if err := h.agent.Journal.Did(s); err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -127,7 +128,7 @@ func (j *Journal) needsEnd(id step.ID) bool {
 		_, err := os.Lstat(j.host.Path(id.Key))
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	read := step.List{step.Module{}, step.Firewall{}, step.PolicyModule{}, step.NoSwap{}}
+	read := step.List{step.Module{}, step.Firewall{}, step.PolicyModule{}, hoststep.NoSwap{}}
 	return slices.ContainsFunc(read, func(s step.Step) bool { return step.IDOf(s).Kind == id.Kind })
 }
 
@@ -319,7 +320,7 @@ func (a *Agent) compare(ctx context.Context) error {
 	}
 	a.awaitPodLinks(ctx, before)
 	now, err := Snapshot(ctx, a.Host, a.kernel())
-	if list, _ := os.ReadFile(a.Host.Path(step.PackagesPath)); slices.Contains(strings.Fields(string(list)), "nftables") {
+	if list, _ := os.ReadFile(a.Host.Path(hoststep.PackagesPath)); slices.Contains(strings.Fields(string(list)), "nftables") {
 		now = slices.DeleteFunc(now, func(line string) bool { return strings.HasPrefix(line, "nft ") }) // the rules could not be read before
 	}
 	a.removed.notes = append(a.removed.notes, Difference(before, now)...)

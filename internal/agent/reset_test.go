@@ -16,10 +16,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/templates"
 )
@@ -29,7 +29,7 @@ func install(h *testHost) step.List {
 	blob := h.Upstream.AddBlob("ELF")
 	return step.List{
 		step.Directory{Path: templates.ConfigDir, Mode: 0o755, Whole: true},
-		step.User{Name: "etcd"},
+		hoststep.User{Name: "etcd"},
 		step.Directory{Path: "/var/lib/kubelet", Mode: 0o700, Whole: true},
 		step.Install{Path: "/opt/muster/bin/muster-proxier", Mode: 0o755, Blob: blob},
 		step.File{Path: "/etc/app.conf", Mode: 0o644, Data: "muster's\n"},
@@ -286,7 +286,7 @@ func TestClearThenInstall(t *testing.T) {
 func TestClearKeepsWhatWasPutAside(t *testing.T) {
 	h := newHost(t)
 	h.Write("/var/lib/etcd/member/db", 0o600, "another cluster's")
-	h.mustApply(step.Aside{Path: "/var/lib/etcd"})
+	h.mustApply(hoststep.Aside{Path: "/var/lib/etcd"})
 	for range 2 {
 		h.mustApply(install(h)[:5]...)
 		h.mustApply(leave.Clear()...)
@@ -387,7 +387,7 @@ func TestResetRandom(t *testing.T) {
 		for i := range 1 + random.IntN(25) {
 			s := randomStep(random)
 			if i < fixes {
-				s = step.Aside{Path: randomPath(random)}
+				s = hoststep.Aside{Path: randomPath(random)}
 			}
 			if _, err := h.apply(s); err == nil {
 				done = append(done, s.String())

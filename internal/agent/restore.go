@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/system/sysctl"
 	"github.com/muster-project/muster/templates"
@@ -70,7 +71,7 @@ func (a *Agent) restore(ctx context.Context, b Before) error {
 		return os.WriteFile(path, []byte(b.Value), 0o644)
 	case step.TouchUser:
 		if !b.Existed {
-			return step.RemoveUser(ctx, a.Host, b.Name)
+			return hoststep.RemoveUser(ctx, a.Host, b.Name)
 		}
 	case step.TouchUnit:
 		return nil // see startUnits
@@ -100,9 +101,9 @@ func (a *Agent) moveBack(b Before) error {
 			return fmt.Errorf("journal: %w", err)
 		}
 	}
-	err := step.Return(a.Host, b.Name)
-	if errors.Is(err, step.ErrTaken) {
-		a.notef("%s was not restored from %s: another file has its path now", b.Name, step.AsidePath(b.Name))
+	err := hoststep.Return(a.Host, b.Name)
+	if errors.Is(err, hoststep.ErrTaken) {
+		a.notef("%s was not restored from %s: another file has its path now", b.Name, hoststep.AsidePath(b.Name))
 		return nil
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/internal/system/pressure"
 )
@@ -21,7 +22,7 @@ func TestAnOverloadedHostGetsLonger(t *testing.T) {
 			w.Write(pressure.Services+"/io.pressure", 0o444, "some avg10="+percent+" avg60=1.00 avg300=0.50 total=1\n")
 			var last step.Event
 			a := agent.Agent{Host: w.Host}
-			err := a.Apply(t.Context(), step.List{step.NodeReady{Node: "absent", Timeout: time.Minute}}, false, func(v any) error {
+			err := a.Apply(t.Context(), step.List{apistep.NodeReady{Node: "absent", Timeout: time.Minute}}, false, func(v any) error {
 				last, _ = v.(step.Event)
 				return nil
 			})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/records"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/templates"
 )
@@ -31,8 +32,8 @@ func settingsObject(name, data string) step.Object {
 func firstSettings() step.List {
 	return step.List{
 		conf("old"), step.File{Path: appUnit, Mode: 0o644, Data: "old"}, step.File{Path: "/etc/former.conf", Mode: 0o600, Data: "former"},
-		step.Sysctls{Values: map[string]string{"vm.a": "2"}},
-		step.Registries{Hosts: []step.RegistryHosts{{Name: "old.example"}}},
+		hoststep.Sysctls{Values: map[string]string{"vm.a": "2"}},
+		hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "old.example"}}},
 		step.Unit{Name: "app.service", Inputs: []string{"/etc/app.conf"}},
 		settingsObject("a", "size: old, former: x"),
 	}
@@ -42,8 +43,8 @@ func secondSettings() step.List {
 	return step.List{
 		conf("new"), step.File{Path: appUnit, Mode: 0o644, Data: "new"}, step.Absent{Path: "/etc/former.conf"},
 		step.File{Path: "/etc/app.d/more/new.conf", Mode: 0o644, Data: "new"},
-		step.Sysctls{Values: map[string]string{"vm.b": "3"}},
-		step.Registries{Hosts: []step.RegistryHosts{{Name: "new.example"}}},
+		hoststep.Sysctls{Values: map[string]string{"vm.b": "3"}},
+		hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "new.example"}}},
 		step.Unit{Name: "app.service", Inputs: []string{"/etc/app.conf", "/etc/app.d/more/new.conf"}},
 		settingsObject("a", "size: new, added: x"), settingsObject("b", "size: new"),
 	}
@@ -214,7 +215,7 @@ func TestStepsThatCannotBeUndone(t *testing.T) {
 		{step.ReasonData, step.Object{Path: "/api/v1/namespaces", Name: "a", YAML: "{kind: Namespace}"}},
 		{step.ReasonVersion, step.File{Path: appUnit, Mode: 0o644, Data: "--emulated-version=1.36"}},
 		{step.ReasonOther, step.File{Path: "/etc/systemd/system/new.service", Mode: 0o644}},
-		{step.ReasonOther, step.Stopped{Unit: "app.service"}},
+		{step.ReasonOther, hoststep.Stopped{Unit: "app.service"}},
 	} {
 		reason, s := c.reason, c.step
 		h := configured(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -68,9 +69,9 @@ func TestUpstreamOverSession(t *testing.T) {
 	ca := agent.PKIDir + "/ca.crt"
 	h.mustApply(
 		step.Install{Path: "/opt/muster/bin/app", Mode: 0o755, Blob: h.Upstream.AddBlob(strings.Repeat("program ", 100_000))},
-		step.Trust{CA: pki.Kubernetes, Path: ca},
-		step.Certificate{Request: r, CertPath: agent.PKIDir + "/" + r.CertFile(), KeyPath: agent.PKIDir + "/" + r.KeyFile(), CAPath: ca},
-		step.Identity{Request: pki.Kubelet("w-1"), Server: "https://10.0.0.11:6443", CAPath: ca, Config: "/etc/kubernetes/kubelet.conf"},
+		certstep.Trust{CA: pki.Kubernetes, Path: ca},
+		certstep.Certificate{Request: r, CertPath: agent.PKIDir + "/" + r.CertFile(), KeyPath: agent.PKIDir + "/" + r.KeyFile(), CAPath: ca},
+		certstep.Identity{Request: pki.Kubelet("w-1"), Server: "https://10.0.0.11:6443", CAPath: ca, Config: "/etc/kubernetes/kubelet.conf"},
 	)
 	if want := []string{r.Name, pki.Kubelet("w-1").Name}; !slices.Equal(h.Upstream.Signed, want) {
 		t.Errorf("signed %v, want %v", h.Upstream.Signed, want)

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -264,13 +265,13 @@ func (l *look) why(ctx context.Context, c step.Condition) {
 // explain looks for the causes of what hosts cannot tell by themselves.
 func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
 	if l.noAPI != nil {
-		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
+		l.why(ctx, apistep.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 		return
 	}
 	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
-		l.why(ctx, step.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
+		l.why(ctx, apistep.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 	}
 	if slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-		l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
+		l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
@@ -75,7 +75,7 @@ func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Befor
 		}
 		if time.Since(begun) >= t.Timeout {
 			if slices.ContainsFunc(failed.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-				l.why(ctx, step.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
+				l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
 			}
 			result, failed = l.result()
 			return true, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/all"
 )
@@ -25,7 +26,7 @@ func TestAllowedRequestAfterJSON(t *testing.T) {
 		pki.SuperAdmin(), pki.Approver(), pki.Flannel("w-1"), empty,
 	} {
 		var a allowances
-		a.add(step.List{step.Certificate{Request: r}})
+		a.add(step.List{certstep.Certificate{Request: r}})
 		data, err := json.Marshal(r)
 		if err != nil {
 			t.Fatal(err)

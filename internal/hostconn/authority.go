@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -60,14 +61,14 @@ const maxSentCA = 16 << 10
 // them one after the other, in two round trips each and in thousands of calls to one control plane. Steps still do if the
 // first control plane returns none, and on that host, where an earlier step may change the CA.
 func (p *Pool) withAuthorities(ctx context.Context, name string, steps step.List) step.List {
-	copied := func(s step.Step) bool { _, is := s.(step.CACopy); return is }
+	copied := func(s step.Step) bool { _, is := s.(certstep.CACopy); return is }
 	if !slices.ContainsFunc(steps, copied) || p.signer() == name {
 		return steps
 	}
 	steps = slices.Clone(steps)
 	var all sync.WaitGroup
 	for i, s := range steps {
-		if s, ok := s.(step.CACopy); ok {
+		if s, ok := s.(certstep.CACopy); ok {
 			all.Go(func() {
 				cert, _ := p.authorities.of(s.Copies()).get(ctx, func() ([]byte, error) {
 					return p.askHost(ctx, p.signer(), protocol.Request{Op: protocol.OpAuthority, Name: string(s.Copies())})

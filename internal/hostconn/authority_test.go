@@ -15,10 +15,11 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/phases"
 )
 
-func trust() step.Trust { return step.Trust{CA: pki.Kubernetes, Path: "/etc/trusted.crt"} }
+func trust() certstep.Trust { return certstep.Trust{CA: pki.Kubernetes, Path: "/etc/trusted.crt"} }
 
 // loseCA deletes the CA of cp-1 without muster, so that the step authority creates another.
 func (f *fleet) loseCA(t *testing.T) {

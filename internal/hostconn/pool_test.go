@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/remote"
 )
@@ -46,8 +47,8 @@ func (f *fleet) apply(t *testing.T, host string, steps ...step.Step) []step.Stat
 	return states
 }
 
-func authority() step.Authority {
-	return step.Authority{CA: pki.Kubernetes, CertPath: phases.PKI(pki.Kubernetes.CertFile()), KeyPath: phases.PKI(pki.Kubernetes.KeyFile())}
+func authority() certstep.Authority {
+	return certstep.Authority{CA: pki.Kubernetes, CertPath: phases.PKI(pki.Kubernetes.CertFile()), KeyPath: phases.PKI(pki.Kubernetes.KeyFile())}
 }
 
 func (f *fleet) install(t *testing.T) step.Install {
@@ -68,7 +69,7 @@ func TestHostsGetWhatTheirStepsNeed(t *testing.T) {
 	f := newFleet(t)
 	f.apply(t, "cp-1", authority())
 	steps := []step.Step{
-		step.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())}, phases.Cluster{}.Leaf(pki.Proxier("w-1"), ""), f.install(t),
+		certstep.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())}, phases.Cluster{}.Leaf(pki.Proxier("w-1"), ""), f.install(t),
 	}
 	if got := f.apply(t, "w-1", steps...); !slices.Equal(got, []step.State{step.Changed, step.Changed, step.Changed}) {
 		t.Errorf("first time: %v", got)
@@ -94,7 +95,7 @@ func TestHostsGetNothingElse(t *testing.T) {
 	f := newFleet(t)
 	f.apply(t, "cp-1", authority())
 	own := pki.Proxier("w-1")
-	f.apply(t, "w-1", step.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())}, phases.Cluster{}.Leaf(own, ""))
+	f.apply(t, "w-1", certstep.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())}, phases.Cluster{}.Leaf(own, ""))
 	f.apply(t, "w-2", f.install(t))
 	liar := agent.Upstream{Session: <-f.machines["w-1"].sessions}
 
@@ -136,8 +137,8 @@ func TestHostsGetNothingElse(t *testing.T) {
 func TestEncryptionKeysAreTheSame(t *testing.T) {
 	f := newFleet(t)
 	const name = "20261222-000000"
-	f.apply(t, "cp-1", step.EncryptionKeys{Keys: []string{name}, New: name})
-	f.apply(t, "w-1", step.EncryptionKeys{Keys: []string{name}})
+	f.apply(t, "cp-1", certstep.EncryptionKeys{Keys: []string{name}, New: name})
+	f.apply(t, "w-1", certstep.EncryptionKeys{Keys: []string{name}})
 	var files []string
 	for _, host := range []string{"cp-1", "w-1"} {
 		data, err := os.ReadFile(filepath.Join(f.machines[host].root, encryption.Path))
@@ -161,7 +162,7 @@ func TestCheckGrantsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	install, own := f.install(t), []pki.Request{pki.Proxier("w-1"), pki.Kubelet("w-1")}
-	steps := step.List{phases.Cluster{}.Leaf(own[0], ""), step.Identity{Request: own[1], Server: phases.AnyServer()}, install}
+	steps := step.List{phases.Cluster{}.Leaf(own[0], ""), certstep.Identity{Request: own[1], Server: phases.AnyServer()}, install}
 	if err := c.Apply(t.Context(), steps, true, func(step.Event) {}); err != nil {
 		t.Fatal(err)
 	}
@@ -180,8 +181,8 @@ func TestCheckGrantsNothing(t *testing.T) {
 func TestNodeOfOtherHost(t *testing.T) {
 	f := newFleet(t)
 	f.apply(t, "cp-1", authority())
-	f.apply(t, "w-1", step.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())},
-		step.Identity{Request: pki.Kubelet("w-1"), Server: phases.AnyServer(), CAPath: phases.PKI(pki.Kubernetes.CertFile()), Config: "/etc/kubernetes/kubelet.conf"})
+	f.apply(t, "w-1", certstep.Trust{CA: pki.Kubernetes, Path: phases.PKI(pki.Kubernetes.CertFile())},
+		certstep.Identity{Request: pki.Kubelet("w-1"), Server: phases.AnyServer(), CAPath: phases.PKI(pki.Kubernetes.CertFile()), Config: "/etc/kubernetes/kubelet.conf"})
 	liar := agent.Upstream{Session: <-f.machines["w-1"].sessions}
 	for _, r := range []pki.Request{pki.Kubelet("w-2"), pki.Kubelet("cp-1"), pki.Flannel("w-2")} {
 		if cert, err := sign(t, liar, r); err == nil || cert != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -46,7 +47,7 @@ func TestReboot(t *testing.T) {
 		}
 		return w.Event(e)
 	})
-	if got := f.apply(t, "w-1", step.Reboot{Run: "1"}); !slices.Equal(got, []step.State{step.Changed}) || calls.Load() != 3 {
+	if got := f.apply(t, "w-1", hoststep.Reboot{Run: "1"}); !slices.Equal(got, []step.State{step.Changed}) || calls.Load() != 3 {
 		t.Errorf("%v after %d calls", got, calls.Load())
 	}
 	if _, err := f.Agent(t.Context(), "w-1"); err != nil {
@@ -97,7 +98,7 @@ func TestRebootFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	var causes []string
-	err = c.Apply(t.Context(), step.List{step.Reboot{Run: "1"}}, false, func(e step.Event) { causes = append(causes, e.Cause) })
+	err = c.Apply(t.Context(), step.List{hoststep.Reboot{Run: "1"}}, false, func(e step.Event) { causes = append(causes, e.Cause) })
 	if err == nil || calls.Load() != 1 || !strings.Contains(strings.Join(causes, " "), "no systemd") {
 		t.Errorf("%v after %d calls: %q", err, calls.Load(), causes)
 	}
@@ -120,7 +121,7 @@ func TestRebootOfAnAgent(t *testing.T) {
 		rebooted <- os.WriteFile(filepath.Join(m.root, bootID), []byte("2\n"), 0o644)
 		m.Cut()
 	}()
-	if got := f.apply(t, "w-1", step.Reboot{Run: "1"}); !slices.Equal(got, []step.State{step.Changed}) {
+	if got := f.apply(t, "w-1", hoststep.Reboot{Run: "1"}); !slices.Equal(got, []step.State{step.Changed}) {
 		t.Errorf("first time: %v", got)
 	}
 	if err := <-rebooted; err != nil {
@@ -131,7 +132,7 @@ func TestRebootOfAnAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	var states []step.State
-	err = a.Apply(t.Context(), step.List{step.Reboot{Run: "1"}}, false, func(e step.Event) { states = append(states, e.State) })
+	err = a.Apply(t.Context(), step.List{hoststep.Reboot{Run: "1"}}, false, func(e step.Event) { states = append(states, e.State) })
 	if err != nil || !slices.Equal(states, []step.State{step.Unchanged}) {
 		t.Errorf("second time: %v, %v", states, err)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -33,7 +34,7 @@ const (
 func succeeds(context.Context, io.Reader, []string) (string, error) { return "", nil }
 
 // staticEtcd is a host with kubeadm's etcd, whose files are kept. Nothing listens on port 1.
-func staticEtcd(w world) step.Takeover {
+func staticEtcd(w world) adoptstep.Takeover {
 	w.Write(etcdManifest, 0o600, "kind: Pod\n")
 	w.Write("/etc/kubernetes/etcd.conf", 0o600, "kubeadm's\n")
 	w.Write(etcdDatabase, 0o600, "data")
@@ -43,11 +44,11 @@ func staticEtcd(w world) step.Takeover {
 		w.T.Fatal(err)
 	}
 	w.Exec.Programs["systemctl"] = succeeds
-	if err := (step.FilesKept{Paths: []string{"/etc/kubernetes"}}).Do(w.T.Context(), w.Host); err != nil {
+	if err := (adoptstep.FilesKept{Paths: []string{"/etc/kubernetes"}}).Do(w.T.Context(), w.Host); err != nil {
 		w.T.Fatal(err)
 	}
 	w.Write("/etc/kubernetes/etcd.conf", 0o644, "muster's\n")
-	return step.Takeover{Pods: []step.StaticPod{{Manifest: etcdManifest, Port: 1, Files: []string{"/etc/kubernetes/etcd.conf"}, Database: true, Unit: step.Unit{Name: "etcd.service"}}}}
+	return adoptstep.Takeover{Pods: []adoptstep.StaticPod{{Manifest: etcdManifest, Port: 1, Files: []string{"/etc/kubernetes/etcd.conf"}, Database: true, Unit: step.Unit{Name: "etcd.service"}}}}
 }
 
 func flannelPod(w world) step.Step {
@@ -60,7 +61,7 @@ func flannelPod(w world) step.Step {
 		}
 		return "", nil
 	}
-	return step.FlannelPods{Networks: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Runtime: step.Unit{Name: "containerd.service"}}
+	return adoptstep.FlannelPods{Networks: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}, Runtime: step.Unit{Name: "containerd.service"}}
 }
 
 // hostPorts gives a host rules of portmap for pods of some networks, and returns those that are left.
@@ -84,12 +85,12 @@ func hostPorts(w world, networks ...string) *[]string {
 
 func adoptionSamples() []sample {
 	apiSilent := func(w world) { w.API.Fail = errSilent }
-	set := step.DaemonSet{Namespace: "kube-flannel", Name: "flannel"}
+	set := adoptstep.DaemonSet{Namespace: "kube-flannel", Name: "flannel"}
 	return []sample{
-		{kind: "inherit", silence: loop(templates.AdoptingPath), make: func(world) step.Step { return step.Inherit{Directories: []string{"/var/lib/etcd"}} }},
+		{kind: "inherit", silence: loop(templates.AdoptingPath), make: func(world) step.Step { return adoptstep.Inherit{Directories: []string{"/var/lib/etcd"}} }},
 		{kind: "files-kept", silence: loop(templates.KubeadmCopyDir), make: func(w world) step.Step {
 			w.Write(etcdManifest, 0o600, "kind: Pod\n")
-			return step.FilesKept{Paths: []string{"/etc/kubernetes", "/etc/missing"}}
+			return adoptstep.FilesKept{Paths: []string{"/etc/kubernetes", "/etc/missing"}}
 		}},
 		{kind: "etcd-snapshot", silence: loop(templates.KubeadmSnapshot), make: func(w world) step.Step {
 			w.Write("/opt/muster/bin/muster-etcd", 0o755, "ELF")
@@ -97,15 +98,15 @@ func adoptionSamples() []sample {
 				w.Write(argv[len(argv)-1], 0o600, "data")
 				return "", nil
 			}
-			return step.EtcdSnapshot{Path: templates.KubeadmSnapshot}
+			return adoptstep.EtcdSnapshot{Path: templates.KubeadmSnapshot}
 		}},
 		{kind: "masked", silence: loop("/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"), make: func(w world) step.Step {
 			w.Write("/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", 0o644, "[Service]\nExecStart=\n")
-			return step.Masked{Unit: "kubelet.service", DropIn: "10-kubeadm.conf"}
+			return adoptstep.Masked{Unit: "kubelet.service", DropIn: "10-kubeadm.conf"}
 		}},
 		{kind: "imported-keys", silence: loop(encryption.Path), make: func(w world) step.Step {
 			w.Write("/etc/keys.yaml", 0o600, "resources: [{resources: [secrets], providers: [{aescbc: {keys: [{name: a, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]")
-			return step.ImportedKeys{From: "/etc/keys.yaml"}
+			return adoptstep.ImportedKeys{From: "/etc/keys.yaml"}
 		}},
 		{
 			kind: "takeover", silence: loop(etcdManifest),
@@ -123,21 +124,21 @@ func adoptionSamples() []sample {
 		{kind: "flannel-pods", make: flannelPod, silence: loop("/var/lib/cni/networks/cbr0")},
 		{kind: "flannel-host-ports", silence: func(w world) { w.Exec.Fail = errSilent }, make: func(w world) step.Step {
 			hostPorts(w, "cbr0")
-			return step.NoFlannelHostPorts{Programs: []string{"iptables"}}
+			return adoptstep.NoFlannelHostPorts{Programs: []string{"iptables"}}
 		}},
 		{kind: "daemonset-released", silence: apiSilent, make: func(w world) step.Step {
 			w.API.Add(flannelSet, `{"spec": {}}`)
-			return step.DaemonSetReleased{As: admin, DaemonSet: set}
+			return adoptstep.DaemonSetReleased{As: admin, DaemonSet: set}
 		}},
 		{kind: "released-label", silence: apiSilent, make: func(w world) step.Step {
 			w.API.Add("/api/v1/nodes/w-1", `{"metadata": {"labels": {"muster/adopted": ""}}}`)
-			return step.ReleasedLabel{As: admin, Node: "w-1"}
+			return adoptstep.ReleasedLabel{As: admin, Node: "w-1"}
 		}},
 		{
 			kind: "no-daemonset-pod", silence: apiSilent,
 			make: func(w world) step.Step {
 				w.API.Put("/api/v1/pods", `{"items": [{"metadata": {"namespace": "kube-flannel", "ownerReferences": [{"kind": "DaemonSet", "name": "flannel", "controller": true}]}}]}`)
-				return step.NoDaemonSetPod{As: admin, Node: "w-1", Sets: []step.DaemonSet{set}, Timeout: time.Minute}
+				return adoptstep.NoDaemonSetPod{As: admin, Node: "w-1", Sets: []adoptstep.DaemonSet{set}, Timeout: time.Minute}
 			},
 			fulfil: func(w world) { w.API.Put("/api/v1/pods", `{"items": [{"metadata": {"namespace": "kube-flannel"}}]}`) },
 		},
@@ -214,7 +215,7 @@ func TestFlannelPodsKeepTheirAddresses(t *testing.T) {
 func TestHostPortsOfOtherNetworksStay(t *testing.T) {
 	w := steptest.New(t)
 	left := hostPorts(w, "cbr0", "podman", "cbr0", "cbr0", "other")
-	if err := (step.NoFlannelHostPorts{Programs: []string{"iptables"}}).Do(t.Context(), w.Host); err != nil || !reflect.DeepEqual(*left, []string{"podman", "other"}) {
+	if err := (adoptstep.NoFlannelHostPorts{Programs: []string{"iptables"}}).Do(t.Context(), w.Host); err != nil || !reflect.DeepEqual(*left, []string{"podman", "other"}) {
 		t.Errorf("%v, %v", *left, err)
 	}
 }
@@ -224,7 +225,7 @@ func TestDaemonSetReleasedKeepsItsAffinity(t *testing.T) {
 	w := steptest.New(t)
 	w.API.Add(flannelSet, `{"spec": {"template": {"spec": {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
 {"matchExpressions": [{"key": "os", "operator": "In", "values": ["linux"]}]}, {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["a"]}]}]}}}}}}}`)
-	if err := (step.DaemonSetReleased{As: admin, DaemonSet: step.DaemonSet{Namespace: "kube-flannel", Name: "flannel"}}).Do(t.Context(), w.Host); err != nil {
+	if err := (adoptstep.DaemonSetReleased{As: admin, DaemonSet: adoptstep.DaemonSet{Namespace: "kube-flannel", Name: "flannel"}}).Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
 	}
 	got := fmt.Sprint(w.API.Object(flannelSet))
@@ -241,7 +242,7 @@ func TestTakeoverRestoresOnlyWhatHasFailed(t *testing.T) {
 	w := steptest.New(t)
 	w.Write(manifest, 0o600, "kind: Pod\n")
 	takeover := staticEtcd(w)
-	takeover.Pods = slices.Insert(takeover.Pods, 0, step.StaticPod{Manifest: manifest, Port: 1, Unit: step.Unit{Name: templates.APIServerService}})
+	takeover.Pods = slices.Insert(takeover.Pods, 0, adoptstep.StaticPod{Manifest: manifest, Port: 1, Unit: step.Unit{Name: templates.APIServerService}})
 	w.Write("/etc/systemd/system/"+templates.ControllerManagerService, 0o644, "[Service]\n")
 	w.Write("/etc/systemd/system/multi-user.target.wants/"+templates.ControllerManagerService, 0o644, "")
 	if err := takeover.Do(t.Context(), w.Host); err == nil || !w.Exists(manifest) || w.Exists(etcdManifest) || len(w.Units.Active()) != 2 {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -106,7 +106,7 @@ func TestIsNotFound(t *testing.T) {
 func TestNodeReadySaysWhy(t *testing.T) {
 	w := steptest.New(t)
 	w.Write(kubeletCert, 0o600, "")
-	n := step.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: 1}
+	n := apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: 1}
 	w.API.Put(nodePath, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"no CNI"}]}}`)
 	if _, err := n.Done(t.Context(), w.Host); err == nil || err.Error() != "KubeletNotReady: no CNI" {
 		t.Errorf("got %v", err)

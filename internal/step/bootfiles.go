@@ -51,14 +51,14 @@ func validationOf(h *host.Host, name string) validation {
 }
 
 func hasServices(h *host.Host) bool {
-	return mayExist(h, unitDir+templates.KubeletService) || mayExist(h, unitDir+templates.EtcdService)
+	return MayExist(h, UnitDir+templates.KubeletService) || MayExist(h, UnitDir+templates.EtcdService)
 }
 
 // validationsOf returns those for files that are about to change. One that fails already is left out: its fault has
 // another cause, and the change may be a part of the repair.
-func validationsOf(ctx context.Context, h *host.Host, changed []change) []validation {
+func validationsOf(ctx context.Context, h *host.Host, changed []Change) []validation {
 	var all []validation
-	private := slices.ContainsFunc(changed, func(c change) bool { return isPrivate(c.forth) && validationOf(h, c.Name).argv != nil })
+	private := slices.ContainsFunc(changed, func(c Change) bool { return isPrivate(c.forth) && validationOf(h, c.Name).argv != nil })
 	for _, c := range changed {
 		v := validationOf(h, c.Name)
 		_, creates := c.back.(Absent)
@@ -66,7 +66,7 @@ func validationsOf(ctx context.Context, h *host.Host, changed []change) []valida
 		if v.argv == nil || v.alone && deletes {
 			continue
 		}
-		if installed, _ := inPath(h, v.argv[0]); installed && (v.alone && creates || v.run(ctx, h) == nil) {
+		if installed, _ := LookPath(h, v.argv[0]); installed && (v.alone && creates || v.run(ctx, h) == nil) {
 			v.private = private
 			all = append(all, v)
 		}

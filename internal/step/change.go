@@ -39,8 +39,8 @@ type Target struct {
 
 func (t Target) String() string { return string(t.Kind) + " " + t.Name }
 
-// change is what a step is about to do to one target.
-type change struct {
+// Change is what a step is about to do to one target.
+type Change struct {
 	Target
 	back Step // restores its present state
 	// forth is done when the step is; nil if that state is not known.
@@ -49,18 +49,23 @@ type change struct {
 	before, after string
 }
 
+// NewChange returns the change of a target from the state of back to that of forth, with both as text.
+func NewChange(t Target, back, forth Step, before, after string) Change {
+	return Change{t, back, forth, before, after}
+}
+
 // errNoInverse reports that the state which a step overwrites cannot be expressed as steps.
 var errNoInverse = errors.New("the current state cannot be saved")
 
 // invertible is a step whose changes can be shown and undone.
 type invertible interface {
-	changes(ctx context.Context, h *host.Host) ([]change, error)
+	Changes(ctx context.Context, h *host.Host) ([]Change, error)
 }
 
 // changes returns what Do would change, target by target. It changes nothing.
-func changes(ctx context.Context, h *host.Host, s Step) ([]change, error) {
+func changes(ctx context.Context, h *host.Host, s Step) ([]Change, error) {
 	if s, is := s.(invertible); is {
-		return s.changes(ctx, h)
+		return s.Changes(ctx, h)
 	}
 	return nil, errNoInverse
 }
@@ -71,8 +76,8 @@ const maxKept = 1 << 20
 // inventoryCopies are kept at any size: the inventory has limits of its own.
 var inventoryCopies = []string{templates.InventoryPath, templates.InventoryFilesPath, workerpool.RevisionPath}
 
-// fileChanges returns the change of a path by forth, and the directories that are created for it.
-func fileChanges(ctx context.Context, h *host.Host, name string, forth Step) ([]change, error) {
+// FileChanges returns the change of a path by forth, and the directories that are created for it.
+func FileChanges(ctx context.Context, h *host.Host, name string, forth Step) ([]Change, error) {
 	if forth != nil {
 		if done, err := forth.Done(ctx, h); err != nil || done {
 			return nil, err
@@ -84,7 +89,7 @@ func fileChanges(ctx context.Context, h *host.Host, name string, forth Step) ([]
 		return nil, err
 	}
 	old, _ := back.(File)
-	return append(missingDirs(h, path.Dir(name)), change{Target{TargetFile, name}, back, forth, old.Data, wanted.Data}), nil
+	return append(missingDirs(h, path.Dir(name)), Change{Target{TargetFile, name}, back, forth, old.Data, wanted.Data}), nil
 }
 
 // present returns the step that creates a path as it is now. Its owner has to be root or the given one.
@@ -123,19 +128,19 @@ func ownerOf(h *host.Host, name string, mode fs.FileMode, likely string) (string
 }
 
 // missingDirs returns the creation of a directory and of its parents, as far as they do not exist.
-func missingDirs(h *host.Host, dir string) []change {
-	var all []change
+func missingDirs(h *host.Host, dir string) []Change {
+	var all []Change
 	for ; dir != "/"; dir = path.Dir(dir) {
 		if _, err := os.Lstat(h.Path(dir)); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		all = append(all, change{Target: Target{TargetDirectory, dir}, back: Absent{Path: dir}})
+		all = append(all, Change{Target: Target{TargetDirectory, dir}, back: Absent{Path: dir}})
 	}
 	return all
 }
 
-func allChanges(ctx context.Context, h *host.Host, steps List) ([]change, error) {
-	var all []change
+func AllChanges(ctx context.Context, h *host.Host, steps List) ([]Change, error) {
+	var all []Change
 	for _, s := range steps {
 		some, err := changes(ctx, h, s)
 		if err != nil {
@@ -146,8 +151,8 @@ func allChanges(ctx context.Context, h *host.Host, steps List) ([]change, error)
 	return all, nil
 }
 
-// checksum returns the SHA-256 of a text, in hex.
-func checksum(format string, args ...any) string {
+// Checksum returns the SHA-256 of a text, in hex.
+func Checksum(format string, args ...any) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, format, args...))
 	return hex.EncodeToString(sum[:])
 }

@@ -35,7 +35,7 @@ func (p CNIPlugin) yields(ctx context.Context, h *host.Host, name string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	out, _ := combinedOutput(ctx, h, nil, name) // a copy that does not run is replaced
+	out, _ := CombinedOutput(ctx, h, nil, name) // a copy that does not run is replaced
 	about := pluginAbout.FindStringSubmatch(out)
 	if about == nil {
 		return false
@@ -44,8 +44,8 @@ func (p CNIPlugin) yields(ctx context.Context, h *host.Host, name string) bool {
 	return order > 0 || written != "" && (order == 0 || !p.Used)
 }
 
-// combinedOutput runs a program, and returns its standard output and error.
-func combinedOutput(ctx context.Context, h *host.Host, stdin io.Reader, argv ...string) (string, error) {
+// CombinedOutput runs a program, and returns its standard output and error.
+func CombinedOutput(ctx context.Context, h *host.Host, stdin io.Reader, argv ...string) (string, error) {
 	out, err := h.Exec.Run(ctx, stdin, append([]string{"sh", "-c", `exec "$@" 2>&1`, "sh"}, argv...)...)
 	return string(out), err
 }

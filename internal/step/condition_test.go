@@ -9,7 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -20,7 +20,7 @@ func TestHealthyRequestsURLsFirst(t *testing.T) {
 	defer server.Close()
 	w := steptest.New(t)
 	w.Exec.Programs["health"] = func(context.Context, io.Reader, []string) (string, error) { return "", steptest.ExitError(1) }
-	check := step.Healthy{Argv: []string{"health"}, URLs: []string{server.URL + "/health", server.URL + "/readyz"}}
+	check := apistep.Healthy{Argv: []string{"health"}, URLs: []string{server.URL + "/health", server.URL + "/readyz"}}
 	if done, err := check.Done(t.Context(), w.Host); !done || err != nil {
 		t.Errorf("both URLs answer: %v, %v", done, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -30,7 +30,7 @@ containerd: failed to unmarshal TOML at row 2 column 8
 func TestDropInOfAnotherProgramIsChecked(t *testing.T) {
 	w := steptest.New(t)
 	w.Exec.Programs["sh"] = dumpConfig
-	s := step.ContainerdAccepted{Program: "/containerd", Config: `imports = ["/etc/containerd/conf.d/*.toml"]`}
+	s := hoststep.ContainerdAccepted{Program: "/containerd", Config: `imports = ["/etc/containerd/conf.d/*.toml"]`}
 	execute(w, s)
 
 	w.Write("/etc/containerd/conf.d/nvidia.toml", 0o644, "version = 3")

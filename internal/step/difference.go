@@ -41,11 +41,11 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	for _, t := range s.Touches() {
 		if t.Kind == TouchPath && !t.Whole {
 			fmt.Fprintln(&state, t.Name, pathState(h, t.Name))
-			text.WriteString(exposure(h, t.Name))
+			text.WriteString(Exposure(h, t.Name))
 		}
 	}
 	if s, is := s.(described); is {
-		text.WriteString(s.describe(ctx, h))
+		text.WriteString(s.Describe(ctx, h))
 	}
 	all, _ := changes(ctx, h, s) // a step without them is shown by its text alone
 	for _, c := range all {
@@ -66,16 +66,16 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 	if difference = text.String(); len(difference) > maxDifference {
 		difference = difference[:strings.LastIndexByte(difference[:maxDifference], '\n')+1] + "(cut)\n"
 	}
-	return checksum("%s", state.String()), difference
+	return Checksum("%s", state.String()), difference
 }
 
 // described is a step with lines of its own for its difference.
 type described interface {
-	describe(ctx context.Context, h *host.Host) string
+	Describe(ctx context.Context, h *host.Host) string
 }
 
-// exposure returns a warning if name is the file of a private key that not only its owner can use; else "".
-func exposure(h *host.Host, name string) string {
+// Exposure returns a warning if name is the file of a private key that not only its owner can use; else "".
+func Exposure(h *host.Host, name string) string {
 	if path.Ext(name) != ".key" && name != KubeletClientCert && name != KubeletServingCert {
 		return ""
 	}
@@ -86,8 +86,8 @@ func exposure(h *host.Host, name string) string {
 	return fmt.Sprintf("%s has the mode %04o:\nother users may have read this key\n", name, info.Mode().Perm())
 }
 
-// describe returns how the program that is there differs; "" if there is none.
-func (i Install) describe(_ context.Context, h *host.Host) string {
+// Describe returns how the program that is there differs; "" if there is none.
+func (i Install) Describe(_ context.Context, h *host.Host) string {
 	info, err := os.Lstat(h.Path(i.Path))
 	if err != nil || !info.Mode().IsRegular() {
 		return ""
@@ -120,8 +120,8 @@ func isPublic(mode fs.FileMode) bool { return mode&0o004 != 0 }
 // Reviewed returns what of a step a person can review, as a step that must not be executed. It lacks secrets, and the
 // names of keys for Secrets: a new one is named by the time of the plan.
 func Reviewed(s Step) Step {
-	if secret, is := s.(interface{ reviewed() Step }); is {
-		return secret.reviewed()
+	if secret, is := s.(interface{ Reviewed() Step }); is {
+		return secret.Reviewed()
 	}
 	return s
 }
@@ -131,7 +131,7 @@ func Reviewed(s Step) Step {
 const PrivateMode fs.FileMode = 0o400
 
 // isPrivate reports whether the content before or after a change is from a private source.
-func (c change) isPrivate() bool {
+func (c Change) isPrivate() bool {
 	old, _ := c.back.(File)
 	file, _ := c.forth.(File)
 	object, _ := c.forth.(Object)
@@ -139,7 +139,7 @@ func (c change) isPrivate() bool {
 }
 
 // heading returns a line that names the file of a change.
-func (c change) heading() string {
+func (c Change) heading() string {
 	if _, creates := c.back.(Absent); creates {
 		return "creates " + c.Name + "\n"
 	}
@@ -150,7 +150,7 @@ func (c change) heading() string {
 }
 
 // texts returns the content before or after a change for people, with and without secrets.
-func (c change) texts(content string) (text, masked string) {
+func (c Change) texts(content string) (text, masked string) {
 	if reformatted(c.Name) {
 		content = canonicalTOML(content)
 	}
@@ -176,7 +176,7 @@ func (c change) texts(content string) (text, masked string) {
 
 // difference returns the hunks of a unified difference, without secrets. The content of what is created or deleted
 // is not shown.
-func (c change) difference() string {
+func (c Change) difference() string {
 	var text string
 	old, existed := c.back.(File)
 	if next, is := c.forth.(File); is && existed && (old.Mode != next.Mode || old.Owner != next.Owner) {
@@ -209,13 +209,20 @@ func (c change) difference() string {
 
 // Refusal returns the error with which a step that is not done would fail, or "" if that is not known before it runs.
 func Refusal(ctx context.Context, h *host.Host, s Step) string {
-	switch s := s.(type) {
-	case NoObject:
+	if s, is := s.(NoObject); is {
 		return s.Reason
-	case ManifestsAccepted, Unshared: // whose Do changes nothing
+	}
+	if Verifies.Of(s) {
 		if err := s.Do(ctx, h); err != nil {
 			return err.Error()
 		}
 	}
 	return ""
 }
+
+// KubeletClientCert is the file with the kubelet's current client certificate and its key.
+const KubeletClientCert = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+
+// KubeletServingCert is a link to the file with the kubelet's current serving
+// certificate and its key.
+const KubeletServingCert = "/var/lib/kubelet/pki/kubelet-server-current.pem"

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -29,11 +29,11 @@ func parse(w world, text string) any {
 // successor is how long the last ready pod of a workload waits for another one.
 const successor = 2 * time.Minute
 
-var drain = step.Drain{As: admin, Node: "w-1", Timeout: 5 * time.Minute}
+var drain = apistep.Drain{As: admin, Node: "w-1", Timeout: 5 * time.Minute}
 
 // drained drains w-1 in a bubble whose time passes by itself, and returns what
 // was reported, and how long it took.
-func drained(t *testing.T, w world, d step.Drain) (reported []string, took time.Duration, err error) {
+func drained(t *testing.T, w world, d apistep.Drain) (reported []string, took time.Duration, err error) {
 	t.Helper()
 	begun := time.Now()
 	err = d.DoReporting(t.Context(), w.Host, func(waitsFor string) { reported = append(reported, waitsFor) })
@@ -256,19 +256,19 @@ func TestDrainLosesNothing(t *testing.T) {
 	alone := "metadata.ownerReferences: []"
 	for _, c := range []struct {
 		pod           []string
-		allow, refuse step.Drain
+		allow, refuse apistep.Drain
 		want          string
 	}{
-		{[]string{data, tmp}, step.Drain{DeleteLocalData: true}, step.Drain{DeleteUnmanaged: true}, noData},
-		{[]string{alone}, step.Drain{DeleteUnmanaged: true}, step.Drain{DeleteLocalData: true}, noController},
-		{[]string{data, both}, step.Drain{}, step.Drain{}, ""},
-		{[]string{data, alone, safe}, step.Drain{}, step.Drain{}, ""},
-		{[]string{data, alone, "metadata.deletionTimestamp: '2026-03-01T12:00:00Z'"}, step.Drain{}, step.Drain{}, ""},
+		{[]string{data, tmp}, apistep.Drain{DeleteLocalData: true}, apistep.Drain{DeleteUnmanaged: true}, noData},
+		{[]string{alone}, apistep.Drain{DeleteUnmanaged: true}, apistep.Drain{DeleteLocalData: true}, noController},
+		{[]string{data, both}, apistep.Drain{}, apistep.Drain{}, ""},
+		{[]string{data, alone, safe}, apistep.Drain{}, apistep.Drain{}, ""},
+		{[]string{data, alone, "metadata.deletionTimestamp: '2026-03-01T12:00:00Z'"}, apistep.Drain{}, apistep.Drain{}, ""},
 	} {
 		bubble(t, func(t *testing.T, w world) {
 			addPod(w, "shop/cart-1")
 			addPod(w, "shop/db-0", c.pod...)
-			try := func(d step.Drain) error {
+			try := func(d apistep.Drain) error {
 				d.As, d.Node, d.Timeout = admin, "w-1", time.Second
 				_, _, err := drained(t, w, d)
 				return err

@@ -19,28 +19,28 @@ import (
 // editsDir has the copies of edits that were overwritten. Only root can read it.
 const editsDir = "/var/lib/muster/edits"
 
-// edit is a change by an administrator or another program, which a step is about to overwrite.
-type edit struct {
+// Edit is a change by an administrator or another program, which a step is about to overwrite.
+type Edit struct {
 	name    string // path of the file, or of the object in the API
-	what    string // who has changed what, as a clause
+	What    string // who has changed what, as a clause
 	content string // to keep; empty if there is none
-	place   string // where such a change is kept, as a clause
+	Place   string // where such a change is kept, as a clause
 }
 
 // editable is a step that finds edits of something else than files.
 type editable interface {
-	edits(ctx context.Context, h *host.Host) []edit
+	Edits(ctx context.Context, h *host.Host) []Edit
 }
 
 // editsOf returns the edits that a step which is not done would overwrite.
-func editsOf(ctx context.Context, h *host.Host, s Step) []edit {
+func editsOf(ctx context.Context, h *host.Host, s Step) []Edit {
 	if s, is := s.(editable); is {
-		return s.edits(ctx, h)
+		return s.Edits(ctx, h)
 	}
 	if _, undoes := s.(Revert); undoes { // it overwrites no edit
 		return nil
 	}
-	var found []edit
+	var found []Edit
 	all, _ := changes(ctx, h, s) // without them the step has no files of text
 	for _, c := range all {
 		old, exists := c.back.(File)
@@ -48,9 +48,9 @@ func editsOf(ctx context.Context, h *host.Host, s Step) []edit {
 		if c.Kind != TargetFile || c.forth == nil || old.Data == next.Data || !isEdited(h, c.Name) {
 			continue
 		}
-		e := edit{name: c.Name, what: c.Name + " was changed outside of muster", content: old.Data, place: placeOf(c.Name)}
+		e := Edit{name: c.Name, What: c.Name + " was changed outside of muster", content: old.Data, Place: placeOf(c.Name)}
 		if !exists {
-			e.what = c.Name + " was removed outside of muster"
+			e.What = c.Name + " was removed outside of muster"
 		}
 		found = append(found, e)
 	}
@@ -64,15 +64,15 @@ func KeepEdits(ctx context.Context, h *host.Host, s Step) (warnings []string, er
 		warnings = f.closes(h)
 	}
 	for _, e := range editsOf(ctx, h, s) {
-		text := e.what + "; this run undoes that"
+		text := e.What + "; this run undoes that"
 		if e.content != "" {
-			saved := fmt.Sprintf("%s/%s.%.8s", editsDir, path.Base(e.name), checksum("%s", e.content))
+			saved := fmt.Sprintf("%s/%s.%.8s", editsDir, path.Base(e.name), Checksum("%s", e.content))
 			if err := h.WriteFile(saved, 0o600, "", strings.NewReader(e.content)); err != nil {
 				return nil, fmt.Errorf("keep a copy of %s: %w", e.name, err)
 			}
 			text += ", and keeps a copy on the host in " + saved
 		}
-		warnings = append(warnings, text+". For a lasting change, "+e.place)
+		warnings = append(warnings, text+". For a lasting change, "+e.Place)
 	}
 	return warnings, nil
 }
@@ -81,17 +81,17 @@ func KeepEdits(ctx context.Context, h *host.Host, s Step) (warnings []string, er
 func describeEdits(ctx context.Context, h *host.Host, s Step) string {
 	var text strings.Builder
 	for _, e := range editsOf(ctx, h, s) {
-		line := e.what + "; `muster apply` undoes that"
+		line := e.What + "; `muster apply` undoes that"
 		if e.content != "" {
 			line += ", and keeps a copy in " + editsDir
 		}
-		text.WriteString(remark(line + ". For a lasting change, " + e.place))
+		text.WriteString(Remark(line + ". For a lasting change, " + e.Place))
 	}
 	return text.String()
 }
 
-// remark returns a sentence as lines of a difference.
-func remark(text string) string {
+// Remark returns a sentence as lines of a difference.
+func Remark(text string) string {
 	const indent = 6 // of differences in `muster plan`
 	return prose.Fold("! "+text, prose.Width-indent) + "\n"
 }
@@ -103,8 +103,8 @@ func placeOf(name string) string {
 		{templates.ContainerdRegistryHosts, "use the inventory's key `registries`"},
 		{templates.OwnRegistryHosts, "use the inventory's key `registries`"},
 		{"/etc/containerd/", "use the inventory's key `containerd`, or a file of your own in " + templates.ContainerdDropInDir},
-		{unitDir + "kube", "use the inventory's key `arguments`, or `systemctl edit`"},
-		{unitDir, "use `systemctl edit`, whose drop-ins stay"},
+		{UnitDir + "kube", "use the inventory's key `arguments`, or `systemctl edit`"},
+		{UnitDir, "use `systemctl edit`, whose drop-ins stay"},
 		{templates.KubeletConfigPath, "use the inventory's key `kubelet`"},
 		{templates.SchedulerConfigPath, "use the inventory's key `scheduler`"},
 		{templates.AuditPolicyPath, "use the inventory's key `api.audit`"},
@@ -125,9 +125,9 @@ func placeOf(name string) string {
 // (k8s.io/apimachinery/pkg/util/managedfields/internal, NewConflictError).
 var conflicting = regexp.MustCompile(`conflicts? with "([^"]+)"`)
 
-// edits finds the clients from which the step would take fields. No copy of a Secret is kept.
-func (o Object) edits(ctx context.Context, h *host.Host) []edit {
-	have, err := host.Reader(ctx, h.API, o.As)(o.url(""))
+// Edits finds the clients from which the step would take fields. No copy of a Secret is kept.
+func (o Object) Edits(ctx context.Context, h *host.Host) []Edit {
+	have, err := host.Reader(ctx, h.API, o.As)(o.URL(""))
 	if err != nil {
 		return nil
 	}
@@ -143,19 +143,11 @@ func (o Object) edits(ctx context.Context, h *host.Host) []edit {
 	if others == nil {
 		return nil
 	}
-	name := o.url("")
-	e := edit{name: name, what: fmt.Sprintf("%s/%s was changed by %s", collection(name), o.Name, strings.Join(others, " and ")), place: placeOf(name)}
-	if collection(name) != "secrets" {
+	name := o.URL("")
+	e := Edit{name: name, What: fmt.Sprintf("%s/%s was changed by %s", Collection(name), o.Name, strings.Join(others, " and ")), Place: placeOf(name)}
+	if Collection(name) != "secrets" {
 		text, _ := asYAML(have)
 		e.content = cmp.Or(text, string(have))
 	}
-	return []edit{e}
-}
-
-func (m Manifest) edits(ctx context.Context, h *host.Host) []edit {
-	o, err := m.object(ctx, h)
-	if err != nil {
-		return nil // no object of an unknown kind exists
-	}
-	return o.edits(ctx, h)
+	return []Edit{e}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -37,13 +38,13 @@ func encryptionSamples() []sample {
 			kind: "encryption-keys",
 			make: func(w world) step.Step {
 				user(w)
-				return step.EncryptionKeys{Owner: "muster-kube", Keys: []string{newKey, oldKey, encryption.None}, New: newKey}
+				return certstep.EncryptionKeys{Owner: "muster-kube", Keys: []string{newKey, oldKey, encryption.None}, New: newKey}
 			},
 			corrupt: wrong, hopeless: []string{"truncated"}, silence: loop(encryption.Path),
 		},
 		{
 			kind:    "encryption-keys",
-			make:    func(world) step.Step { return step.EncryptionKeys{Keys: []string{newKey}} },
+			make:    func(world) step.Step { return certstep.EncryptionKeys{Keys: []string{newKey}} },
 			corrupt: map[string]func(world){"truncated": func(w world) { truncate(w, encryption.Path) }},
 			silence: loop(encryption.Path),
 		},
@@ -51,11 +52,11 @@ func encryptionSamples() []sample {
 			kind: "retire-keys",
 			make: func(w world) step.Step {
 				user(w)
-				keys := step.EncryptionKeys{Owner: "muster-kube", Keys: []string{newKey, oldKey}}
+				keys := certstep.EncryptionKeys{Owner: "muster-kube", Keys: []string{newKey, oldKey}}
 				must(w, keys.Do(context.Background(), w.Host))
 				w.API.Add(secretA, `{"metadata":{"name":"a","namespace":"default"},"data":{"x":"eQ=="}}`)
 				keys.Keys = []string{newKey}
-				return step.RetireKeys{EncryptionKeys: keys, As: admin}
+				return certstep.RetireKeys{EncryptionKeys: keys, As: admin}
 			},
 			corrupt: wrong, silence: loop(encryption.Path),
 		},
@@ -64,7 +65,7 @@ func encryptionSamples() []sample {
 			make: func(w world) step.Step {
 				w.Write(encryption.Path, 0o600, "new")
 				loaded(w, "old")
-				return step.KeysLoaded{As: admin, Timeout: time.Minute}
+				return certstep.KeysLoaded{As: admin, Timeout: time.Minute}
 			},
 			fulfil: func(w world) { loaded(w, w.Read(encryption.Path)) },
 			corrupt: map[string]func(world){
@@ -81,7 +82,7 @@ func TestEncryptionKeysAreKept(t *testing.T) {
 	w := steptest.New(t)
 	secrets := func(names ...string) map[string]string {
 		t.Helper()
-		if err := (step.EncryptionKeys{Keys: names, New: newKey}).Do(t.Context(), w.Host); err != nil {
+		if err := (certstep.EncryptionKeys{Keys: names, New: newKey}).Do(t.Context(), w.Host); err != nil {
 			t.Fatal(err)
 		}
 		keys, err := encryption.Parse([]byte(w.Read(encryption.Path)))
@@ -128,12 +129,12 @@ func TestSecretsAreWrittenAgain(t *testing.T) {
 	w.Host.API = api
 	w.API.Add(secretA, `{"metadata":{"name":"a","namespace":"default"},"data":{"x":"b2xk"}}`)
 	w.API.Add("/api/v1/namespaces/kube-system/secrets/b", `{"metadata":{"name":"b","namespace":"kube-system"}}`)
-	keys := step.EncryptionKeys{Keys: []string{newKey, oldKey}}
+	keys := certstep.EncryptionKeys{Keys: []string{newKey, oldKey}}
 	if err := keys.Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
 	}
 	keys.Keys = []string{newKey}
-	retire := step.RetireKeys{EncryptionKeys: keys, As: admin}
+	retire := certstep.RetireKeys{EncryptionKeys: keys, As: admin}
 	before := w.API.Writes
 	if err := retire.Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)

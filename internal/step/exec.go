@@ -5,14 +5,17 @@ package step
 import (
 	"context"
 	"errors"
+	"regexp"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
 )
 
-// runToEnd runs a program that changes several of the host's own files, and leaves them inconsistent if it is
+// RunToEnd runs a program that changes several of the host's own files, and leaves them inconsistent if it is
 // killed. Once it has started, it continues when ctx ends, as it does with the connection to the operator.
-func runToEnd(ctx context.Context, h *host.Host, argv ...string) error {
+func RunToEnd(ctx context.Context, h *host.Host, argv ...string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -22,11 +25,25 @@ func runToEnd(ctx context.Context, h *host.Host, argv ...string) error {
 	return err
 }
 
-// exitCode returns the code of the program whose failure err reports, and 0 for any other error.
-func exitCode(err error) int {
+// ExitCode returns the code of the program whose failure err reports, and 0 for any other error.
+func ExitCode(err error) int {
 	var exit interface{ ExitCode() int }
 	if !errors.As(err, &exit) {
 		return 0
 	}
 	return exit.ExitCode()
+}
+
+// CommandCause returns the error of a program of Kubernetes without the rest of its log (k8s.io/component-base/cli, Run).
+func CommandCause(err error) string {
+	text := err.Error()
+	if found := regexp.MustCompile(`"command failed" err=("(?:[^"\\]|\\.)*")`).FindStringSubmatch(text); found != nil {
+		if unquoted, err := strconv.Unquote(found[1]); err == nil {
+			return unquoted
+		}
+	}
+	if _, after, found := strings.Cut(text, "Error: "); found {
+		return strings.TrimSpace(after)
+	}
+	return text
 }

@@ -30,25 +30,25 @@ type File struct {
 	DefaultMode bool `json:"DefaultMode,omitempty"`
 }
 
-var _ = declare[File]("file", inverted)
+var _ = Declare[File]("file", Inverted)
 
 func (f File) key() string { return f.Path }
 
-func (f File) reviewed() Step {
+func (f File) Reviewed() Step {
 	if f.Private {
 		f.Data = ""
 	} else if !isPublic(f.Mode) {
-		_, f.Data = change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
+		_, f.Data = Change{Target: Target{TargetFile, f.Path}}.texts(f.Data)
 	}
 	return f
 }
 
-func (f File) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	return fileChanges(ctx, h, f.Path, f)
+func (f File) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
+	return FileChanges(ctx, h, f.Path, f)
 }
 
 func (f File) String() string   { return fmt.Sprintf("file %s", f.Path) }
-func (f File) Touches() []Touch { return paths(f.Path) }
+func (f File) Touches() []Touch { return TouchPaths(f.Path) }
 
 // Done compares content, mode and owner.
 func (f File) Done(_ context.Context, h *host.Host) (bool, error) {
@@ -64,7 +64,7 @@ func (f File) Done(_ context.Context, h *host.Host) (bool, error) {
 		return false, err
 	}
 	if reformatted(f.Path) {
-		got, err := readIfExists(h, f.Path)
+		got, err := ReadIfExists(h, f.Path)
 		return err == nil && (got == f.Data || canonicalTOML(got) == canonicalTOML(f.Data)), err
 	}
 	info, err := os.Lstat(h.Path(f.Path))
@@ -92,9 +92,9 @@ type Directory struct {
 	Keep bool `json:"Keep,omitempty"`
 }
 
-var _ = declare[Directory]("directory", inverted)
+var _ = Declare[Directory]("directory", Inverted)
 
-func (d Directory) changes(_ context.Context, h *host.Host) ([]change, error) {
+func (d Directory) Changes(_ context.Context, h *host.Host) ([]Change, error) {
 	real, err := h.Real(d.Path)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (d Directory) changes(_ context.Context, h *host.Host) ([]change, error) {
 		return nil, err
 	}
 	owner, err := ownerOf(h, real, fs.ModeDir|info.Mode().Perm(), d.Owner)
-	return []change{{Target: Target{TargetDirectory, d.Path}, back: Directory{Path: d.Path, Mode: info.Mode().Perm(), Owner: owner}}}, err
+	return []Change{{Target: Target{TargetDirectory, d.Path}, back: Directory{Path: d.Path, Mode: info.Mode().Perm(), Owner: owner}}}, err
 }
 
 func (d Directory) String() string { return fmt.Sprintf("directory %s", d.Path) }
@@ -124,7 +124,7 @@ func (d Directory) Done(_ context.Context, h *host.Host) (bool, error) {
 		return false, err
 	}
 	if d.Keep {
-		return exists(h, path)
+		return Exists(h, path)
 	}
 	return h.HasAttributes(path, d.Mode|fs.ModeDir, d.Owner)
 }
@@ -151,14 +151,14 @@ type Link struct {
 	Target string `json:"Target"`
 }
 
-var _ = declare[Link]("link", inverted)
+var _ = Declare[Link]("link", Inverted)
 
-func (l Link) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	return fileChanges(ctx, h, l.Path, l)
+func (l Link) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
+	return FileChanges(ctx, h, l.Path, l)
 }
 
 func (l Link) String() string   { return fmt.Sprintf("link %s -> %s", l.Path, l.Target) }
-func (l Link) Touches() []Touch { return paths(l.Path) }
+func (l Link) Touches() []Touch { return TouchPaths(l.Path) }
 
 // Done compares the target.
 func (l Link) Done(_ context.Context, h *host.Host) (bool, error) {
@@ -179,14 +179,14 @@ type Absent struct {
 	Whole bool `json:"Whole,omitempty"`
 }
 
-var _ = declare[Absent]("absent", inverted)
+var _ = Declare[Absent]("absent", Inverted)
 
-func (a Absent) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	return fileChanges(ctx, h, a.Path, a)
+func (a Absent) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
+	return FileChanges(ctx, h, a.Path, a)
 }
 
 func (a Absent) String() string   { return fmt.Sprintf("remove %s", a.Path) }
-func (a Absent) Touches() []Touch { return paths(a.Path) }
+func (a Absent) Touches() []Touch { return TouchPaths(a.Path) }
 
 // Done reports whether the path does not exist.
 func (a Absent) Done(_ context.Context, h *host.Host) (bool, error) {

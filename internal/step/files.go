@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -23,7 +24,7 @@ type Files struct {
 	All []File `json:",omitempty"`
 }
 
-var _ = declare[Files]("files", inverted)
+var _ = Declare[Files]("files", Inverted)
 
 // formerFiles has the step that restores each of them, by its path.
 const formerFiles = "/var/lib/muster/files.json"
@@ -39,7 +40,7 @@ func (f Files) Touches() []Touch {
 	return all
 }
 
-func (f Files) reviewed() Step {
+func (f Files) Reviewed() Step {
 	f.All = slices.Clone(f.All)
 	for i, file := range f.All {
 		if isPrivate(file) {
@@ -61,11 +62,11 @@ func (f Files) on(h *host.Host) Files {
 	return f
 }
 
-// describe names the files that programs of other users can read now, and no longer afterwards.
-func (f Files) describe(_ context.Context, h *host.Host) string {
+// Describe names the files that programs of other users can read now, and no longer afterwards.
+func (f Files) Describe(_ context.Context, h *host.Host) string {
 	var text strings.Builder
 	for _, warning := range f.closes(h) {
-		text.WriteString(remark(warning))
+		text.WriteString(Remark(warning))
 	}
 	return text.String()
 }
@@ -81,32 +82,32 @@ func (f Files) closes(h *host.Host) []string {
 	return warnings
 }
 
-func (f Files) changes(ctx context.Context, h *host.Host) ([]change, error) {
+func (f Files) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
 	f = f.on(h)
 	former, err := readFormerFiles(h)
 	if err != nil {
 		return nil, err
 	}
-	all, err := allChanges(ctx, h, f.steps(former))
+	all, err := AllChanges(ctx, h, f.steps(former))
 	for i, c := range all {
 		if isPrivate(c.back) || isPrivate(c.forth) {
 			all[i].before, all[i].after = mask.Masked, mask.Masked
 		}
 	}
-	note, errNote := fileChanges(ctx, h, formerFiles, nil)
+	note, errNote := FileChanges(ctx, h, formerFiles, nil)
 	for _, c := range note {
-		all = append(all, change{Target: c.Target, back: c.back})
+		all = append(all, Change{Target: c.Target, back: c.back})
 	}
 	return all, errors.Join(err, errNote)
 }
 
-// undoOn treats a private file as a password.
-func (f Files) undoOn(ctx context.Context, h *host.Host) Reason {
-	all, _ := f.changes(ctx, h) // Invert reports the error
-	if slices.ContainsFunc(all, func(c change) bool { _, existed := c.back.(File); return existed && c.before == mask.Masked }) {
+// UndoOn treats a private file as a password.
+func (f Files) UndoOn(ctx context.Context, h *host.Host) Reason {
+	all, _ := f.Changes(ctx, h) // Invert reports the error
+	if slices.ContainsFunc(all, func(c Change) bool { _, existed := c.back.(File); return existed && c.before == mask.Masked }) {
 		return ReasonKeys
 	}
-	return inverted
+	return Inverted
 }
 
 // Released returns the paths that a step is about to restore for good, and that a reset has to leave alone.
@@ -189,8 +190,8 @@ func (f Files) Do(ctx context.Context, h *host.Host) error {
 
 // pendingFiles returns the changes of the steps that are not done. A file whose present state cannot be saved, for
 // example because it has got another owner, goes back to its state before the inventory had it.
-func pendingFiles(ctx context.Context, h *host.Host, steps List, former map[string]List) []change {
-	var all []change
+func pendingFiles(ctx context.Context, h *host.Host, steps List, former map[string]List) []Change {
+	var all []Change
 	for _, s := range steps {
 		if done, _ := s.Done(ctx, h); done { // writeAll reports the error
 			continue
@@ -200,7 +201,7 @@ func pendingFiles(ctx context.Context, h *host.Host, steps List, former map[stri
 		if err != nil {
 			back = former[name][0]
 		}
-		all = append(all, change{Target: Target{TargetFile, name}, back: back, forth: s})
+		all = append(all, Change{Target: Target{TargetFile, name}, back: back, forth: s})
 	}
 	return all
 }
@@ -239,7 +240,7 @@ func (f Files) saveFormer(h *host.Host) (map[string]List, error) {
 
 func readFormerFiles(h *host.Host) (map[string]List, error) {
 	former := make(map[string]List)
-	text, err := readIfExists(h, formerFiles)
+	text, err := ReadIfExists(h, formerFiles)
 	if err = cmp.Or(err, json.Unmarshal([]byte(cmp.Or(text, "{}")), &former)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", formerFiles, err)
 	}
@@ -252,4 +253,12 @@ func writeFormerFiles(h *host.Host, former map[string]List) error {
 		return err
 	}
 	return h.WriteFile(formerFiles, 0o600, "", bytes.NewReader(text))
+}
+
+// ClearWay removes a file that may not be a link, before a link replaces it.
+func ClearWay(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }

@@ -36,14 +36,14 @@ var ufwEnabled = regexp.MustCompile(`(?mi)^ENABLED=["']?yes`)
 // Firewalls returns those of UFW and Firewalld that run on a host or start at boot.
 func Firewalls(ctx context.Context, h *host.Host) ([]string, error) {
 	var all []string
-	conf, err := readIfExists(h, "/etc/ufw/ufw.conf")
+	conf, err := ReadIfExists(h, "/etc/ufw/ufw.conf")
 	if err != nil {
 		return nil, err
 	}
-	if ufwEnabled.MatchString(conf) && mayExist(h, "/usr/sbin/ufw") { // a removed package leaves its files
+	if ufwEnabled.MatchString(conf) && MayExist(h, "/usr/sbin/ufw") { // a removed package leaves its files
 		all = append(all, UFW)
 	}
-	if !mayExist(h, "/usr/sbin/firewalld") {
+	if !MayExist(h, "/usr/sbin/firewalld") {
 		return all, nil
 	}
 	state, err := h.Units.State(ctx, firewalldUnit)
@@ -51,15 +51,6 @@ func Firewalls(ctx context.Context, h *host.Host) ([]string, error) {
 		all = append(all, Firewalld)
 	}
 	return all, err
-}
-
-// readIfExists returns "" for a missing file.
-func readIfExists(h *host.Host, name string) (string, error) {
-	data, err := os.ReadFile(h.Path(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	return string(data), err
 }
 
 // Firewall adds rules to ufw and firewalld, and deletes those that it added before and that are
@@ -72,16 +63,16 @@ type Firewall struct {
 	Keep bool `json:"Keep,omitempty"`
 }
 
-var _ = declare[Firewall]("firewall", inverted)
+var _ = Declare[Firewall]("firewall", Inverted)
 
 func (Firewall) String() string { return "firewall rules " + FirewallPath }
 
 // Touches returns the record. A reset that finds the step in the journal calls CloseFirewalls.
-func (Firewall) Touches() []Touch { return paths(FirewallPath) }
+func (Firewall) Touches() []Touch { return TouchPaths(FirewallPath) }
 
 // RecordedFirewall returns the step that was executed last; found is false if there is none.
 func RecordedFirewall(h *host.Host) (f Firewall, found bool, err error) {
-	text, err := readIfExists(h, FirewallPath)
+	text, err := ReadIfExists(h, FirewallPath)
 	if text == "" || err != nil {
 		return f, false, err
 	}
@@ -134,7 +125,7 @@ func (f Firewall) firewalldFiles() List {
 func (f Firewall) ufwCommands(h *host.Host) ([][]string, error) {
 	var have []firewall.UFWRule
 	for _, name := range firewall.UFWFiles() {
-		text, err := readIfExists(h, name)
+		text, err := ReadIfExists(h, name)
 		if err != nil {
 			return nil, err
 		}
@@ -167,7 +158,7 @@ func (f Firewall) ufwFiles(h *host.Host) (List, error) {
 		if errors.Is(err, fs.ErrNotExist) { // ufw does not filter this family
 			continue
 		}
-		text, errRead := readIfExists(h, section.Path)
+		text, errRead := ReadIfExists(h, section.Path)
 		if err = cmp.Or(err, errRead); err != nil {
 			return nil, err
 		}
@@ -195,7 +186,7 @@ func (f Firewall) applyUFW(ctx context.Context, h *host.Host, reload bool) error
 		commands = slices.Insert(commands, 0, []string{"ufw", "reload"})
 	}
 	for _, argv := range commands {
-		if err := runToEnd(ctx, h, argv...); err != nil {
+		if err := RunToEnd(ctx, h, argv...); err != nil {
 			return err
 		}
 	}
@@ -277,16 +268,16 @@ func (f Firewall) apply(ctx context.Context, h *host.Host, firewalls []string, r
 // CloseFirewalls deletes the rules that Firewall has added, also from a firewall that was
 // switched off since.
 func CloseFirewalls(ctx context.Context, h *host.Host) error {
-	installed := slices.DeleteFunc([]string{UFW, Firewalld}, func(name string) bool { return !mayExist(h, "/usr/sbin/"+name) })
+	installed := slices.DeleteFunc([]string{UFW, Firewalld}, func(name string) bool { return !MayExist(h, "/usr/sbin/"+name) })
 	return Firewall{}.apply(ctx, h, installed, false)
 }
 
-func (f Firewall) changes(_ context.Context, h *host.Host) ([]change, error) {
+func (f Firewall) Changes(_ context.Context, h *host.Host) ([]Change, error) {
 	f, err := f.resolve(h)
 	if err != nil {
 		return nil, err
 	}
 	before, _, err := RecordedFirewall(h)
 	before.Keep = false
-	return []change{{Target{TargetFile, FirewallPath}, before, f, before.Rules.String(), f.Rules.String()}}, err
+	return []Change{{Target{TargetFile, FirewallPath}, before, f, before.Rules.String(), f.Rules.String()}}, err
 }

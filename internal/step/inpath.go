@@ -17,7 +17,7 @@ import (
 // the directory cannot be written.
 type InPath struct{ Name string }
 
-var _ = declare[InPath]("in-path", stays)
+var _ = Declare[InPath]("in-path", Stays)
 
 const localBin = "/usr/local/bin"
 
@@ -32,17 +32,17 @@ func (p InPath) Touches() []Touch { return p.link().Touches() }
 
 // Done reports whether a shell finds the program.
 func (p InPath) Done(_ context.Context, h *host.Host) (bool, error) {
-	found, err := inPath(h, p.Name)
+	found, err := LookPath(h, p.Name)
 	return found || err == nil && errors.Is(unix.Access(h.Path(localBin), unix.W_OK), unix.EROFS), err
 }
 
 // Do creates the link.
 func (p InPath) Do(ctx context.Context, h *host.Host) error { return p.link().Do(ctx, h) }
 
-// inPath reports whether one of the usual directories has a program.
-func inPath(h *host.Host, name string) (bool, error) {
+// LookPath reports whether one of the usual directories has a program.
+func LookPath(h *host.Host, name string) (bool, error) {
 	for _, dir := range []string{localBin, "/usr/local/sbin", "/usr/bin", "/usr/sbin"} {
-		if found, err := exists(h, path.Join(dir, name)); found || err != nil {
+		if found, err := Exists(h, path.Join(dir, name)); found || err != nil {
 			return found, err
 		}
 	}

@@ -39,16 +39,16 @@ type Install struct {
 	Plugin CNIPlugin `json:",omitzero"`
 }
 
-var _ = declare[Install]("install", ReasonPrograms)
+var _ = Declare[Install]("install", ReasonPrograms)
 
 // UnpacksTo returns the file in which the host keeps the content of the blob.
 func (i Install) UnpacksTo() string { return i.Path }
 
-func (i Install) undoOn(_ context.Context, h *host.Host) Reason {
-	if mayExist(h, i.Path) && !strings.HasPrefix(i.Path, templates.ReleasesDir+"/") { // where the path names the content
+func (i Install) UndoOn(_ context.Context, h *host.Host) Reason {
+	if MayExist(h, i.Path) && !strings.HasPrefix(i.Path, templates.ReleasesDir+"/") { // where the path names the content
 		return ReasonPrograms
 	}
-	return stays
+	return Stays
 }
 
 func (i Install) String() string {
@@ -56,7 +56,7 @@ func (i Install) String() string {
 }
 
 // Touches returns the file.
-func (i Install) Touches() []Touch { return paths(i.Path) }
+func (i Install) Touches() []Touch { return TouchPaths(i.Path) }
 
 // Blobs returns the file's content.
 func (i Install) Blobs() []Blob { return []Blob{i.Blob} }
@@ -86,7 +86,7 @@ func (i Install) identical(h *host.Host) (bool, error) {
 // the file to Path. The rename also works for a running program, where a write would
 // fail with ETXTBSY.
 func (i Install) Do(ctx context.Context, h *host.Host) error {
-	err := withBlob(ctx, h, i.Blob, func(r io.Reader) error {
+	err := WithBlob(ctx, h, i.Blob, func(r io.Reader) error {
 		return h.WriteSized(i.Path, i.Mode, "", r, i.Blob.Size)
 	})
 	if err != nil {
@@ -95,9 +95,9 @@ func (i Install) Do(ctx context.Context, h *host.Host) error {
 	return h.NoteSum(i.Path, i.Blob.SHA256)
 }
 
-// withBlob calls use with the decompressed blob. If the checksum is wrong, the last
+// WithBlob calls use with the decompressed blob. If the checksum is wrong, the last
 // read of use returns ErrContent instead of io.EOF.
-func withBlob(ctx context.Context, h *host.Host, b Blob, use func(io.Reader) error) error {
+func WithBlob(ctx context.Context, h *host.Host, b Blob, use func(io.Reader) error) error {
 	compressed, err := openBlob(ctx, h, b)
 	if err != nil {
 		return fmt.Errorf("fetch blob %.12s: %w", b.Compressed, err)
@@ -144,16 +144,16 @@ type Image struct {
 	Blob Blob // an OCI or Docker archive
 }
 
-var _ = declare[Image]("image", stays)
+var _ = Declare[Image]("image", Stays)
 
 const (
-	ctr       = "/opt/muster/bin/ctr"
-	imagesDir = "/var/lib/muster/images"
-	// containerdDir is where containerd keeps images.
-	containerdDir = "/var/lib/containerd"
-	// pinned is a label that keeps the kubelet from deleting an image when the disk is full
+	Ctr       = "/opt/muster/bin/ctr"
+	ImagesDir = "/var/lib/muster/images"
+	// ContainerdDir is where containerd keeps images.
+	ContainerdDir = "/var/lib/containerd"
+	// Pinned is a label that keeps the kubelet from deleting an image when the disk is full
 	// (containerd, internal/cri/labels). The images of a bundle may be in no registry.
-	pinned = "io.cri-containerd.pinned"
+	Pinned = "io.cri-containerd.pinned"
 )
 
 func (i Image) String() string { return fmt.Sprintf("image %s (sha256 %.12s)", i.Ref, i.Blob.SHA256) }
@@ -164,20 +164,20 @@ func (i Image) Touches() []Touch { return nil }
 // Blobs returns the image's archive.
 func (i Image) Blobs() []Blob { return []Blob{i.Blob} }
 
-func (i Image) stamp() string {
-	return imagesDir + "/" + strings.NewReplacer("/", "_", ":", "_").Replace(i.Ref)
+func (i Image) Stamp() string {
+	return ImagesDir + "/" + strings.NewReplacer("/", "_", ":", "_").Replace(i.Ref)
 }
 
 // Done reports whether containerd has the image, pinned, and from this archive.
 func (i Image) Done(ctx context.Context, h *host.Host) (bool, error) {
-	stamp, err := os.ReadFile(h.Path(i.stamp()))
+	stamp, err := os.ReadFile(h.Path(i.Stamp()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil || string(stamp) != i.Blob.SHA256 {
 		return false, err
 	}
-	out, err := h.Exec.Run(ctx, nil, ctr, "-n", "k8s.io", "images", "ls", "-q", fmt.Sprintf("name==%s,labels.%q==pinned", i.Ref, pinned))
+	out, err := h.Exec.Run(ctx, nil, Ctr, "-n", "k8s.io", "images", "ls", "-q", fmt.Sprintf("name==%s,labels.%q==pinned", i.Ref, Pinned))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOENT) {
 		return false, nil
 	}
@@ -186,13 +186,13 @@ func (i Image) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Do imports the archive into containerd as a pinned image, and then records its checksum.
 func (i Image) Do(ctx context.Context, h *host.Host) error {
-	err := withBlob(ctx, h, i.Blob, func(r io.Reader) error {
-		_, err := h.Exec.Run(ctx, r, ctr, "-n", "k8s.io", "images", "import", "--local", "--digests=false", "--label", pinned+"=pinned", "-")
+	err := WithBlob(ctx, h, i.Blob, func(r io.Reader) error {
+		_, err := h.Exec.Run(ctx, r, Ctr, "-n", "k8s.io", "images", "import", "--local", "--digests=false", "--label", Pinned+"=pinned", "-")
 		return err
 	})
 	if err != nil {
 		// containerd stores each layer twice: compressed and unpacked.
-		return fmt.Errorf("import %s: %w", i.Ref, atomicfile.ExplainOther(err, h.Path(containerdDir), containerdDir, 2*i.Blob.Size))
+		return fmt.Errorf("import %s: %w", i.Ref, atomicfile.ExplainOther(err, h.Path(ContainerdDir), ContainerdDir, 2*i.Blob.Size))
 	}
-	return h.WriteFile(i.stamp(), 0o644, "", strings.NewReader(i.Blob.SHA256))
+	return h.WriteFile(i.Stamp(), 0o644, "", strings.NewReader(i.Blob.SHA256))
 }

@@ -55,9 +55,9 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 	var secret Reason
 	_, files := s.(Files)
 	switch reason := undoOf(ctx, h, s); {
-	case reason == stays:
+	case reason == Stays:
 		return nil, ""
-	case reason == inverted:
+	case reason == Inverted:
 	case reason == ReasonKeys && files:
 		secret = reason
 	default:
@@ -76,7 +76,7 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 		}
 		inverse := Inverse{Target: c.Target, Back: List{c.back}}
 		if f, is := c.forth.(File); is {
-			f.Data = checksum("%s", f.Data) // a password that is undone must not stay here
+			f.Data = Checksum("%s", f.Data) // a password that is undone must not stay here
 			inverse.Forth = List{f}
 		} else if c.forth != nil {
 			inverse.Forth = List{c.forth}
@@ -84,12 +84,6 @@ func Invert(ctx context.Context, h *host.Host, s Step) ([]Inverse, Reason) {
 		inverses = append(inverses, inverse)
 	}
 	return inverses, secret
-}
-
-// mayExist reports whether a path exists, or may exist as it cannot be read.
-func mayExist(h *host.Host, name string) bool {
-	found, err := exists(h, name)
-	return found || err != nil
 }
 
 // membershipFiles are the files whose former content would contradict etcd or the API: the mark of the cluster
@@ -103,11 +97,11 @@ var keptObjects = []string{"namespaces", "customresourcedefinitions", "persisten
 var emulation = regexp.MustCompile(`--emulated-version=[0-9.]+`)
 
 // obstacle returns why a change cannot be undone, or "".
-func (c change) obstacle() Reason {
+func (c Change) obstacle() Reason {
 	if c.Kind == TargetFile && slices.Contains(membershipFiles, c.Name) {
 		return ReasonMembers
 	}
-	if c.Kind == TargetFile && strings.HasPrefix(c.Name, unitDir) {
+	if c.Kind == TargetFile && strings.HasPrefix(c.Name, UnitDir) {
 		if _, created := c.back.(Absent); created { // a service is removed by steps of its own, such as ShimUnneeded
 			return ReasonOther
 		}
@@ -132,7 +126,7 @@ func (c change) obstacle() Reason {
 }
 
 // dropsSecret reports whether a change removes a line with a secret, which would otherwise be kept for an undo.
-func (c change) dropsSecret() bool {
+func (c Change) dropsSecret() bool {
 	if c.before == "" || c.Kind == TargetSysctl {
 		return false
 	}
@@ -158,7 +152,7 @@ const InverseDir = "/var/lib/muster/undo"
 
 // InversePath returns the file with the Inverse of a target in a run.
 func InversePath(run string, t Target) string {
-	return path.Join(InverseDir, run, checksum("%s %s", string(t.Kind), t.Name)[:32]+".json")
+	return path.Join(InverseDir, run, Checksum("%s %s", string(t.Kind), t.Name)[:32]+".json")
 }
 
 // ReadInverse returns how to restore a target to its state before the first of some runs that has changed it. found

@@ -20,8 +20,8 @@ type kind struct {
 
 // How a kind is undone, if no Reason prevents that.
 const (
-	inverted Reason = ""      // it is invertible
-	stays    Reason = "stays" // its effect can stay, as an imported image can
+	Inverted Reason = ""      // it is invertible
+	Stays    Reason = "stays" // its effect can stay, as an imported image can
 )
 
 // Trait is a property of a kind of step.
@@ -37,6 +37,8 @@ const (
 	Unrecorded
 	// Checks: it refuses wrong settings, so that no service of its host restarts before it.
 	Checks
+	// Verifies: its Do changes nothing, so that a plan can call it to show the refusal.
+	Verifies
 )
 
 // Both maps are complete once the package is initialized.
@@ -45,8 +47,8 @@ var (
 	types = map[string]reflect.Type{}
 )
 
-// declare adds a kind. The call stands below its type.
-func declare[S Step](name string, undo Reason, traits ...Trait) kind {
+// Declare adds a kind. The call stands below its type.
+func Declare[S Step](name string, undo Reason, traits ...Trait) kind {
 	k := kind{name, undo, traits}
 	kinds[reflect.TypeFor[S]()], types[name] = k, reflect.TypeFor[S]()
 	return k
@@ -65,12 +67,12 @@ func (t Trait) Of(s Step) bool { return slices.Contains(kinds[reflect.TypeOf(s)]
 
 // replacing is a step whose undo depends on what the host has.
 type replacing interface {
-	undoOn(ctx context.Context, h *host.Host) Reason
+	UndoOn(ctx context.Context, h *host.Host) Reason
 }
 
 func undoOf(ctx context.Context, h *host.Host, s Step) Reason {
 	if s, is := s.(replacing); is {
-		return s.undoOn(ctx, h)
+		return s.UndoOn(ctx, h)
 	}
 	return kinds[reflect.TypeOf(s)].undo
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -20,7 +22,7 @@ import (
 func TestCordonByAdministrator(t *testing.T) {
 	w := steptest.New(t)
 	addNode(w, "metadata: {annotations: {owner: anna}}\nspec: {unschedulable: true, podCIDR: 10.244.1.0/24}\n")
-	on, off := step.Cordon{As: admin, Node: "w-1", On: true}, step.Cordon{As: admin, Node: "w-1"}
+	on, off := apistep.Cordon{As: admin, Node: "w-1", On: true}, apistep.Cordon{As: admin, Node: "w-1"}
 	done(t, w, on, true)
 	apply(t, w, on)
 	done(t, w, off, true)
@@ -42,8 +44,8 @@ func TestCordonByAdministrator(t *testing.T) {
 func TestLeavingWithoutANode(t *testing.T) {
 	w := steptest.New(t)
 	for _, s := range []step.Step{
-		step.Cordon{Node: "w-1", On: true}, step.Cordon{Node: "w-1"}, step.OutOfService{Node: "w-1", On: true}, step.OutOfService{Node: "w-1"},
-		step.Drain{Node: "w-1"}, step.NodeAbsent{Node: "w-1"}, step.VolumesDetached{Node: "w-1"},
+		apistep.Cordon{Node: "w-1", On: true}, apistep.Cordon{Node: "w-1"}, apistep.OutOfService{Node: "w-1", On: true}, apistep.OutOfService{Node: "w-1"},
+		apistep.Drain{Node: "w-1"}, apistep.NodeAbsent{Node: "w-1"}, apistep.VolumesDetached{Node: "w-1"},
 	} {
 		done(t, w, s, true)
 	}
@@ -53,7 +55,7 @@ func TestLeavingWithoutANode(t *testing.T) {
 func TestOutOfServiceReadyNode(t *testing.T) {
 	w := steptest.New(t)
 	addNode(w, "status: {conditions: [{type: Ready, status: 'True'}]}\n")
-	err := step.OutOfService{As: admin, Node: "w-1", On: true}.Do(t.Context(), w.Host)
+	err := apistep.OutOfService{As: admin, Node: "w-1", On: true}.Do(t.Context(), w.Host)
 	if err == nil || !strings.Contains(err.Error(), "turn the machine off first") || w.API.Object(nodePath)["spec"] != nil {
 		t.Errorf("got %v, node %v", err, w.API.Object(nodePath))
 	}
@@ -63,16 +65,16 @@ func TestOutOfServiceReadyNode(t *testing.T) {
 func TestNodeAbsentOtherUID(t *testing.T) {
 	w := steptest.New(t)
 	addNode(w, "")
-	old := step.NodeAbsent{As: admin, Node: "w-1", UID: "of the machine before", Timeout: time.Minute}
+	old := apistep.NodeAbsent{As: admin, Node: "w-1", UID: "of the machine before", Timeout: time.Minute}
 	done(t, w, old, true)
 	apply(t, w, old)
-	done(t, w, step.NodeAbsent{As: admin, Node: "w-1"}, false)
+	done(t, w, apistep.NodeAbsent{As: admin, Node: "w-1"}, false)
 }
 
 func TestNodeAbsentWaitsForFinalizers(t *testing.T) {
 	bubble(t, func(t *testing.T, w world) {
 		addNode(w, "metadata: {finalizers: [example.com/disks]}\n")
-		absent := step.NodeAbsent{As: admin, Node: "w-1", Timeout: time.Minute}
+		absent := apistep.NodeAbsent{As: admin, Node: "w-1", Timeout: time.Minute}
 		want := "not within 1m0s: node w-1 waits for the finalizers example.com/disks: check whether their controllers run"
 		if err := absent.Do(t.Context(), w.Host); err == nil || err.Error() != want {
 			t.Errorf("got %v\nwant %s", err, want)
@@ -87,9 +89,9 @@ func TestNodeAbsentWaitsForFinalizers(t *testing.T) {
 
 func TestLeavingDuringAPIRestart(t *testing.T) {
 	for _, s := range []step.Reporter{
-		step.NodeAbsent{As: admin, Node: "w-1", Timeout: time.Minute},
-		step.OutOfService{As: admin, Node: "w-1", On: true, Timeout: time.Minute},
-		step.OutOfService{As: admin, Node: "w-1"},
+		apistep.NodeAbsent{As: admin, Node: "w-1", Timeout: time.Minute},
+		apistep.OutOfService{As: admin, Node: "w-1", On: true, Timeout: time.Minute},
+		apistep.OutOfService{As: admin, Node: "w-1"},
 	} {
 		bubble(t, func(t *testing.T, w world) {
 			addNode(w, "")
@@ -105,7 +107,7 @@ func TestLeavingDuringAPIRestart(t *testing.T) {
 func TestVolumesDetachedNamesTheVolume(t *testing.T) {
 	w := steptest.New(t)
 	w.API.Add(attachments+"/a", "spec: {nodeName: w-1, attacher: csi.example.com, source: {persistentVolumeName: pv-7}}\n")
-	_, err := step.VolumesDetached{As: admin, Node: "w-1"}.Done(t.Context(), w.Host)
+	_, err := apistep.VolumesDetached{As: admin, Node: "w-1"}.Done(t.Context(), w.Host)
 	if err == nil || err.Error() != "still attached: pv-7 (csi.example.com)" {
 		t.Errorf("got %v", err)
 	}
@@ -117,9 +119,9 @@ func TestFingerprintsExpire(t *testing.T) {
 	addNode(w, "")
 	note := func() []string {
 		certify(w, kubeletCert, pki.Kubelet("w-1"))
-		apply(t, w, step.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}})
+		apply(t, w, certstep.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}})
 		text := w.API.Object(nodePath)["metadata"].(map[string]any)["annotations"].(map[string]any)["muster/certificates"].(string)
-		return step.NotedFingerprints(map[string]string{"muster/certificates": text})
+		return certstep.NotedFingerprints(map[string]string{"muster/certificates": text})
 	}
 	first := note()
 	second := note()
@@ -127,7 +129,7 @@ func TestFingerprintsExpire(t *testing.T) {
 		t.Errorf("noted %v, then %v", first, second)
 	}
 	w.Clock = w.Clock.Add(2 * pki.LeafValidity)
-	same := step.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}}
+	same := certstep.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}}
 	if done, err := same.Done(t.Context(), w.Host); !done || err != nil {
 		t.Errorf("after the end of certificates there is something to do: %v", err)
 	}

@@ -10,17 +10,18 @@ import (
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 
 // runJob applies a version of a Job that deletes itself, and waits for its end.
-func runJob(w world, name string, version int) step.Manifest {
+func runJob(w world, name string, version int) manifeststep.Manifest {
 	job := listed(w, "batch/v1", "Job", name)
 	job.YAML += fmt.Sprint("\nspec: {ttlSecondsAfterFinished: 0}\n# version ", version)
 	execute(w, job)
 	execute(w, step.NoObject{Path: kube.In(kube.Jobs, "default"), Name: name})
-	execute(w, step.ManifestsReady{Objects: []step.Manifest{job}, Timeout: time.Minute})
+	execute(w, manifeststep.ManifestsReady{Objects: []manifeststep.Manifest{job}, Timeout: time.Minute})
 	return job
 }
 
@@ -35,13 +36,13 @@ func TestRecordOfJobsDoesNotGrow(t *testing.T) {
 	for version := 2; version < 50; version++ {
 		job := runJob(w, "migrate", version)
 		runJob(w, fmt.Sprint("migrate-", version), 0)
-		execute(w, step.ManifestsPruned{Objects: []step.Manifest{once, job}})
+		execute(w, manifeststep.ManifestsPruned{Objects: []manifeststep.Manifest{once, job}})
 		done(t, w, job, true)
 	}
 	if got := size(); got != want {
 		t.Errorf("the record has grown from %d to %d bytes", want, got)
 	}
-	execute(w, step.ManifestsPruned{Objects: []step.Manifest{once}})
+	execute(w, manifeststep.ManifestsPruned{Objects: []manifeststep.Manifest{once}})
 	if got := size(); got != alone {
 		t.Errorf("the record has %d bytes after the removal of a Job, and had %d before it", got, alone)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestManifestWaitsForItsKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := steptest.New(t)
-		m := step.Manifest{As: admin, APIVersion: "v1", Kind: "Namespace", Name: "calico-system", YAML: "metadata: {labels: {a: b}}\n"}
+		m := manifeststep.Manifest{As: admin, APIVersion: "v1", Kind: "Namespace", Name: "calico-system", YAML: "metadata: {labels: {a: b}}\n"}
 		done(t, w, m, false)
 		if err := m.Do(t.Context(), w.Host); err == nil || !strings.Contains(err.Error(), "does not know this kind") {
 			t.Errorf("a kind that never comes: %v", err)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -28,7 +30,7 @@ func neighbourSamples() []sample {
 			make: func(w world) step.Step {
 				w.Write("/etc/kubernetes/pki/ca.crt", 0o644, "cluster\n")
 				w.Write("/etc/kubernetes/pki/kubelet-serving-ca.crt", 0o644, "kubelets\n")
-				return step.PodCAs{}
+				return certstep.PodCAs{}
 			},
 			corrupt: map[string]func(world){"new CA": func(w world) { w.Write("/etc/kubernetes/pki/kubelet-serving-ca.crt", 0o644, "new\n") }},
 			silence: loop("/etc/kubernetes/pki"),
@@ -137,7 +139,7 @@ func TestPluginsOfOthers(t *testing.T) {
 
 func TestRegistriesMoveToOwnDirectory(t *testing.T) {
 	w := steptest.New(t)
-	s := step.Registries{Hosts: []step.RegistryHosts{{Name: "docker.io"}}}
+	s := hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "docker.io"}}}
 	execute(w, s)
 	s.Hosts[0].Own = true
 	if got := execute(w, s); got != "" || w.Exists(hubConfig) {

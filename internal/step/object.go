@@ -44,32 +44,32 @@ type Object struct {
 	Private bool `json:"Private,omitempty"`
 }
 
-var _ = declare[Object]("object", inverted)
+var _ = Declare[Object]("object", Inverted)
 
-func (o Object) reviewed() Step {
+func (o Object) Reviewed() Step {
 	if o.Private || path.Base(o.Path) == "secrets" {
 		o.YAML = ""
 	}
 	return o
 }
 
-// changes compares the object with the result of a dry run. Its inverse applies the present values of the fields
+// Changes compares the object with the result of a dry run. Its inverse applies the present values of the fields
 // that the step sets or removes, so fields of other clients stay as they are, and those that the step takes
 // from them get their values again.
-func (o Object) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	c := change{Target: Target{TargetObject, o.url("")}, forth: o}
+func (o Object) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
+	c := Change{Target: Target{TargetObject, o.URL("")}, forth: o}
 	if o.Manager != "" {
 		c.Name += " (" + o.Manager + ")"
 	}
 	before, after, err := o.dryRun(ctx, h)
 	if host.IsNotFound(err) {
 		c.back = NoObject{As: o.As, Path: o.Path, Name: o.Name}
-		return []change{c}, nil
+		return []Change{c}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	var applied fields
+	var applied Fields
 	document, err := o.document(h)
 	if err = cmp.Or(err, yaml.Unmarshal(document, &applied)); err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (o Object) changes(ctx context.Context, h *host.Host) ([]change, error) {
 	}
 	c.back = Object{As: o.As, Path: o.Path, Name: o.Name, YAML: string(old), Manager: o.Manager}
 	c.before, c.after = string(old), string(next)
-	return []change{c}, nil
+	return []Change{c}, nil
 }
 
 func (o Object) String() string { return fmt.Sprintf("object %s/%s", o.Path, o.Name) }
@@ -89,7 +89,7 @@ func (o Object) String() string { return fmt.Sprintf("object %s/%s", o.Path, o.N
 // Touches returns nil: the step changes nothing on the host.
 func (o Object) Touches() []Touch { return nil }
 
-func (o Object) url(query string) string {
+func (o Object) URL(query string) string {
 	return fmt.Sprintf("%s/%s%s", o.Path, url.PathEscape(o.Name), query)
 }
 
@@ -102,15 +102,15 @@ func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 			return false, nil
 		}
 	}
-	for range objectTries {
-		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.url("")})
+	for range ObjectTries {
+		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.URL("")})
 		if host.IsNotFound(err) {
 			return false, nil
 		}
 		if err != nil {
 			return false, err
 		}
-		want, err := o.apply(ctx, h, "&dryRun=All")
+		want, err := o.Apply(ctx, h, "&dryRun=All")
 		if host.IsWebhookDown(err) && o.isPartOf(h, have) {
 			return true, nil
 		}
@@ -127,12 +127,12 @@ func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 			return false, nil
 		}
 	}
-	return false, fmt.Errorf("%s: gave up after %d conflicts: another client keeps changing it", o, objectTries)
+	return false, fmt.Errorf("%s: gave up after %d conflicts: another client keeps changing it", o, ObjectTries)
 }
 
-// objectTries is how often an object is compared if other clients change it at the same
+// ObjectTries is how often an object is compared if other clients change it at the same
 // time.
-const objectTries = 10
+const ObjectTries = 10
 
 // version returns the object's resourceVersion, or "" if it has none.
 func version(object []byte) string {
@@ -147,7 +147,7 @@ func version(object []byte) string {
 
 // Do applies the object.
 func (o Object) Do(ctx context.Context, h *host.Host) error {
-	_, err := o.apply(ctx, h, "")
+	_, err := o.Apply(ctx, h, "")
 	return err
 }
 
@@ -156,11 +156,11 @@ func (o Object) document(h *host.Host) ([]byte, error) {
 	if o.File != "" {
 		return os.ReadFile(h.Path(o.File))
 	}
-	text, err := pki.FillReferences(o.YAML, func(file string) ([]byte, error) { return os.ReadFile(h.Path(inPKI(file))) })
+	text, err := pki.FillReferences(o.YAML, func(file string) ([]byte, error) { return os.ReadFile(h.Path(InPKI(file))) })
 	return []byte(text), err
 }
 
-func (o Object) apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
+func (o Object) Apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
 	return o.patch(ctx, h, "&force=true"+query)
 }
 
@@ -172,7 +172,7 @@ func (o Object) patch(ctx context.Context, h *host.Host, query string) ([]byte, 
 	}
 	return h.API.Call(ctx, o.As, host.Call{
 		Method:      http.MethodPatch,
-		Path:        o.url("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + query),
+		Path:        o.URL("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + query),
 		ContentType: "application/apply-patch+yaml",
 		Body:        text,
 	})
@@ -189,7 +189,7 @@ type NoObject struct {
 	Reason string `json:"Reason,omitempty"`
 }
 
-var _ = declare[NoObject]("no-object", ReasonOther)
+var _ = Declare[NoObject]("no-object", ReasonOther)
 
 func (o NoObject) String() string { return fmt.Sprintf("no object %s/%s", o.Path, o.Name) }
 
@@ -249,3 +249,15 @@ func withoutHistory(object []byte) (map[string]json.RawMessage, error) {
 	top["metadata"], err = json.Marshal(meta)
 	return top, err
 }
+
+// GetObject reads an object of the API.
+func GetObject(ctx context.Context, h *host.Host, as host.Credentials, path string, into any) error {
+	body, err := h.API.Call(ctx, as, host.Call{Method: http.MethodGet, Path: path})
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// Collection returns the plural of an object's kind, from its path.
+func Collection(object string) string { return path.Base(path.Dir(object)) }

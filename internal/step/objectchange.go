@@ -18,17 +18,17 @@ import (
 	"github.com/muster-project/muster/internal/text/mask"
 )
 
-// fields are those of an API object, or of a part of it.
-type fields = map[string]any
+// Fields are those of an API object, or of a part of it.
+type Fields = map[string]any
 
 // dryRun returns the object, and what Do would make of the same version of it.
-func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after fields, err error) {
-	for range objectTries {
-		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.url("")})
+func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after Fields, err error) {
+	for range ObjectTries {
+		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.URL("")})
 		if err != nil {
 			return nil, nil, err
 		}
-		want, err := o.apply(ctx, h, "&dryRun=All")
+		want, err := o.Apply(ctx, h, "&dryRun=All")
 		if err != nil {
 			return nil, nil, err
 		}
@@ -38,19 +38,19 @@ func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after fields,
 			return before, after, errors.Join(errBefore, errAfter)
 		}
 	}
-	return nil, nil, fmt.Errorf("%s: gave up after %d conflicts: another client keeps changing it", o, objectTries)
+	return nil, nil, fmt.Errorf("%s: gave up after %d conflicts: another client keeps changing it", o, ObjectTries)
 }
 
 // applicable decodes an object without the fields that the API server writes.
-func applicable(object []byte) (fields, error) {
-	var all fields
+func applicable(object []byte) (Fields, error) {
+	var all Fields
 	dec := json.NewDecoder(strings.NewReader(string(object)))
 	dec.UseNumber()
 	if err := dec.Decode(&all); err != nil {
 		return nil, fmt.Errorf("decode object: %w", err)
 	}
 	delete(all, "status")
-	meta, _ := all["metadata"].(fields)
+	meta, _ := all["metadata"].(Fields)
 	maps.DeleteFunc(meta, func(key string, _ any) bool {
 		return key != "name" && key != "namespace" && key != "labels" && key != "annotations"
 	})
@@ -59,19 +59,19 @@ func applicable(object []byte) (fields, error) {
 
 // project returns the fields of an object that are in the applied document, or that differ in another version of
 // the object. A list that differs is taken as a whole.
-func project(object, other, applied fields) fields {
-	result := make(fields)
+func project(object, other, applied Fields) Fields {
+	result := make(Fields)
 	for key, value := range object {
 		wanted, isApplied := applied[key]
 		same := reflect.DeepEqual(value, other[key])
-		inner, isMap := value.(fields)
+		inner, isMap := value.(Fields)
 		switch {
 		case same && isApplied:
 			result[key] = wanted // without defaults, and without what other clients have added
 		case same:
 		case isMap:
-			otherInner, _ := other[key].(fields)
-			appliedInner, _ := wanted.(fields)
+			otherInner, _ := other[key].(Fields)
+			appliedInner, _ := wanted.(Fields)
 			result[key] = project(inner, otherInner, appliedInner)
 		default:
 			result[key] = value

@@ -13,7 +13,7 @@ import (
 
 // isPartOf reports whether an object has all fields of the document, without a request to the API server.
 func (o Object) isPartOf(h *host.Host, object []byte) bool {
-	var want, have fields
+	var want, have Fields
 	document, err := o.document(h)
 	return err == nil && yaml.Unmarshal(document, &want) == nil && yaml.Unmarshal(object, &have) == nil && includes(have, want)
 }
@@ -21,8 +21,8 @@ func (o Object) isPartOf(h *host.Host, object []byte) bool {
 // includes compares decoded values. have may have more fields, and lack those that are empty.
 func includes(have, want any) bool {
 	switch want := want.(type) {
-	case fields:
-		has, _ := have.(fields)
+	case Fields:
+		has, _ := have.(Fields)
 		for key := range want {
 			if !includes(has[key], want[key]) {
 				return false

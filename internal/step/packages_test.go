@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
 // withPackageManager returns a step for a host whose package manager first fails with each of the messages.
-func withPackageManager(w world, manager string, failures ...string) step.Packages {
+func withPackageManager(w world, manager string, failures ...string) hoststep.Packages {
 	list, log := "config-files nftables\ninstalled mawk awk, other\n", ""
 	query := func(context.Context, io.Reader, []string) (string, error) { return list, nil }
 	w.Exec.Programs["dpkg-query"], w.Exec.Programs["rpm"] = query, query
@@ -30,7 +31,7 @@ func withPackageManager(w world, manager string, failures ...string) step.Packag
 		list += "installed " + argv[len(argv)-1] + "\n"
 		return "", nil
 	}
-	return step.Packages{Manager: manager, Names: []string{"nftables", "awk"}}
+	return hoststep.Packages{Manager: manager, Names: []string{"nftables", "awk"}}
 }
 
 func preparationSamples() []sample {
@@ -46,7 +47,7 @@ func preparationSamples() []sample {
 				w.Write("/proc/swaps", 0o644, "Filename\n")
 				return "", nil
 			}
-			return step.NoSwap{}
+			return hoststep.NoSwap{}
 		}},
 	}
 }

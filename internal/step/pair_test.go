@@ -17,13 +17,14 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
 const pairRoot = "MUSTER_TEST_PAIR_ROOT"
 
-func proxierCertificate() step.Certificate {
-	return step.Certificate{
+func proxierCertificate() certstep.Certificate {
+	return certstep.Certificate{
 		Request: pki.Proxier("w-1"), CertPath: pkiDir + "/proxier.crt", KeyPath: pkiDir + "/proxier.key", CAPath: pkiDir + "/ca.crt",
 	}
 }
@@ -147,7 +148,7 @@ func TestKubeletRestartsWithANewIdentity(t *testing.T) {
 	w := steptest.New(t)
 	ca, config := pkiDir+"/ca.crt", "/etc/kubernetes/kubelet.conf"
 	trust(w, ca)
-	identity := step.Identity{Request: pki.Kubelet("w-1"), Server: "https://127.0.0.1:7443", CAPath: ca, Config: config}
+	identity := certstep.Identity{Request: pki.Kubelet("w-1"), Server: "https://127.0.0.1:7443", CAPath: ca, Config: config}
 	unit := step.Unit{Name: "kubelet.service", Inputs: []string{config, ca}}
 	w.Write("/etc/systemd/system/kubelet.service", 0o644, "[Service]\n")
 	run := func() {

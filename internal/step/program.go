@@ -22,24 +22,24 @@ type Program struct {
 	SHA256       string // hex, of the version
 }
 
-var _ = declare[Program]("program", ReasonPrograms)
+var _ = Declare[Program]("program", ReasonPrograms)
 
-func (p Program) undoOn(ctx context.Context, h *host.Host) Reason {
+func (p Program) UndoOn(ctx context.Context, h *host.Host) Reason {
 	switch same, err := p.Keeps(ctx, h); {
 	case same && err == nil:
-		return stays
-	case mayExist(h, p.Path):
+		return Stays
+	case MayExist(h, p.Path):
 		return ReasonPrograms
 	}
-	return inverted
+	return Inverted
 }
 
-func (p Program) changes(ctx context.Context, h *host.Host) ([]change, error) {
-	return fileChanges(ctx, h, p.Path, p.link())
+func (p Program) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
+	return FileChanges(ctx, h, p.Path, p.link())
 }
 
 func (p Program) String() string   { return fmt.Sprintf("use %s as %s", p.Target, path.Base(p.Path)) }
-func (p Program) Touches() []Touch { return paths(p.Path) }
+func (p Program) Touches() []Touch { return TouchPaths(p.Path) }
 
 func (p Program) link() Link { return Link{Path: p.Path, Target: p.Target} }
 
@@ -62,7 +62,7 @@ func (p Program) Keeps(_ context.Context, h *host.Host) (bool, error) {
 // that a host can return to it.
 type OldVersions struct{ Dir string }
 
-var _ = declare[OldVersions]("old-versions", stays)
+var _ = Declare[OldVersions]("old-versions", Stays)
 
 func (o OldVersions) String() string { return "remove old versions from " + o.Dir }
 
@@ -116,11 +116,6 @@ func (o OldVersions) old(h *host.Host) ([]string, error) {
 		old = append(old, h.Path(former))
 	}
 	return old, err
-}
-
-func isFile(path string) bool {
-	info, err := os.Lstat(path)
-	return err == nil && info.Mode().IsRegular()
 }
 
 // usedVersions returns the directories of the versions to which programs are linked, and the

@@ -4,8 +4,10 @@ package step
 
 import (
 	"context"
+	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Reporter is a step whose Do may wait, as for pods to end or for a disruption budget.
@@ -16,5 +18,15 @@ type Reporter interface {
 	DoReporting(ctx context.Context, h *host.Host, report func(waitsFor string)) error
 }
 
-// silently is the report function of a plain Do.
-func silently(string) {}
+// Silently is the report function of a plain Do.
+func Silently(string) {}
+
+// SignOfLife is how long no report may be made.
+const SignOfLife = time.Minute
+
+// WhileReporting calls a function that may take longer than a host may be silent.
+func WhileReporting(report func(string), waitsFor string, wait func() error) error {
+	report(waitsFor)
+	defer poll.Every(SignOfLife, func() { report(waitsFor) })()
+	return wait()
+}

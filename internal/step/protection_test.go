@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/network/firewall"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -115,7 +116,7 @@ func protectionSamples() []sample {
 				// Below /run, where TestTouchesNamesWhatChanges does not look: a reset removes the real one.
 				w.Write("/run"+programs+"/etcd", 0o755, "")
 				w.Chmod("/run"+programs, 0o700)
-				return step.Searchable{Dir: "/run/opt/muster"}
+				return hoststep.Searchable{Dir: "/run/opt/muster"}
 			},
 			corrupt: map[string]func(world){"umask 027": func(w world) { w.Chmod("/run/opt/muster", 0o750) }},
 			silence: loop("/run/opt/muster"),

@@ -25,15 +25,15 @@ type Pruned struct {
 	Wanted []string `json:",omitempty"` // names
 }
 
-var _ = declare[Pruned]("pruned", inverted)
+var _ = Declare[Pruned]("pruned", Inverted)
 
 func (p Pruned) String() string { return "no " + path.Base(p.Path) + " of an earlier inventory" }
 
 // Touches returns nil: the step changes nothing on the host.
 func (Pruned) Touches() []Touch { return nil }
 
-// labelled is an object in a list.
-type labelled struct {
+// Labelled is an object in a list.
+type Labelled struct {
 	Metadata struct {
 		Name   string
 		Labels map[string]string
@@ -41,7 +41,7 @@ type labelled struct {
 }
 
 func (p Pruned) unwanted(ctx context.Context, h *host.Host) (all []NoObject, err error) {
-	err = kube.Each(host.Reader(ctx, h.API, p.As), p.Path+"?labelSelector="+url.QueryEscape(PrunedLabel), func(o labelled) {
+	err = kube.Each(host.Reader(ctx, h.API, p.As), p.Path+"?labelSelector="+url.QueryEscape(PrunedLabel), func(o Labelled) {
 		if o.Metadata.Labels[PrunedLabel] == "true" && !slices.Contains(p.Wanted, o.Metadata.Name) {
 			all = append(all, NoObject{As: p.As, Path: p.Path, Name: o.Metadata.Name})
 		}
@@ -49,9 +49,9 @@ func (p Pruned) unwanted(ctx context.Context, h *host.Host) (all []NoObject, err
 	return all, err
 }
 
-func (p Pruned) changes(ctx context.Context, h *host.Host) ([]change, error) {
+func (p Pruned) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
 	unwanted, err := p.unwanted(ctx, h)
-	var all []change
+	var all []Change
 	for _, o := range unwanted {
 		text, err := o.call(ctx, h, http.MethodGet)
 		if err != nil {
@@ -65,7 +65,7 @@ func (p Pruned) changes(ctx context.Context, h *host.Host) ([]change, error) {
 			return nil, err
 		}
 		back := Object{As: o.As, Path: o.Path, Name: o.Name, YAML: string(text)}
-		all = append(all, change{Target: Target{TargetObject, back.url("")}, back: back, forth: o})
+		all = append(all, Change{Target: Target{TargetObject, back.URL("")}, back: back, forth: o})
 	}
 	return all, err
 }

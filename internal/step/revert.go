@@ -19,9 +19,9 @@ type Revert struct {
 	Target Target
 }
 
-var _ = declare[Revert]("revert", inverted)
+var _ = Declare[Revert]("revert", Inverted)
 
-func (r Revert) changes(ctx context.Context, h *host.Host) ([]change, error) {
+func (r Revert) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
 	back, err := r.Step(h)
 	if err != nil || r.Target.Kind == TargetDirectory {
 		return nil, err
@@ -49,7 +49,7 @@ func (r Revert) String() string {
 // Touches returns a file, as it may be the input of a unit. The journal has all targets already.
 func (r Revert) Touches() []Touch {
 	if r.Target.Kind == TargetFile {
-		return paths(r.Target.Name)
+		return TouchPaths(r.Target.Name)
 	}
 	return nil
 }
@@ -65,8 +65,8 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 	}
 	switch s := inverse.Back[0].(type) {
 	case Unit:
-		if !mayExist(h, unitDir+s.Name) { // a run was cut before it created the file
-			return Absent{Path: unitDir + s.Name}, nil
+		if !MayExist(h, UnitDir+s.Name) { // a run was cut before it created the file
+			return Absent{Path: UnitDir + s.Name}, nil
 		}
 		return s.withoutMissing(h), nil
 	case Together:
@@ -80,7 +80,7 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 
 // withoutMissing returns the unit without the inputs that an undo has removed.
 func (u Unit) withoutMissing(h *host.Host) Unit {
-	u.Inputs = slices.DeleteFunc(u.Inputs, func(name string) bool { return !mayExist(h, name) })
+	u.Inputs = slices.DeleteFunc(u.Inputs, func(name string) bool { return !MayExist(h, name) })
 	return u
 }
 

@@ -11,6 +11,9 @@ import (
 
 	"github.com/muster-project/muster/internal/credentials/secret"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -75,7 +78,7 @@ func TestInspectNamesAnExposedKey(t *testing.T) {
 	w := steptest.New(t)
 	for mode, want := range map[fs.FileMode]string{0o600: "", 0o640: "/etc/ca.key has the mode 0640:\nother users may have read this key\n"} {
 		w.Write("/etc/ca.key", mode, "key")
-		if _, got := step.Inspect(t.Context(), w.Host, step.Authority{CertPath: "/etc/ca.crt", KeyPath: "/etc/ca.key"}); got != want {
+		if _, got := step.Inspect(t.Context(), w.Host, certstep.Authority{CertPath: "/etc/ca.crt", KeyPath: "/etc/ca.key"}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -104,8 +107,8 @@ func TestSecretsOfManifestsAreNotShownOrHashed(t *testing.T) {
 		document := "kind: Secret\\ndata: {keys: " + value + "}"
 		return step.List{
 			step.File{Path: templates.InventoryFilesPath, Mode: 0o600, Data: `{"cni.yaml": "` + document + `"}`},
-			step.Manifest{Kind: "Secret", YAML: document},
-			step.Registries{Hosts: []step.RegistryHosts{{Name: "a.example", Config: templates.RegistryHosts{
+			manifeststep.Manifest{Kind: "Secret", YAML: document},
+			hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "a.example", Config: templates.RegistryHosts{
 				Mirrors: []templates.RegistryHost{{URL: "https://b.example", User: "u", Password: secret.Text(value)}},
 			}}}},
 		}

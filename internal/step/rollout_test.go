@@ -5,7 +5,7 @@ package step_test
 import (
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -36,7 +36,7 @@ func TestRollout(t *testing.T) {
 		w.API.Add("/apis/apps/v1/namespaces/kube-system/"+test.kind+"s/logs", test.workload)
 		w.API.Add(nodePath, test.node)
 		w.API.Add(logsClaim, "metadata: {annotations: {volume.kubernetes.io/selected-node: w-1}}\nspec: {storageClassName: local-path}")
-		s := step.Rollout{As: admin, Namespace: "kube-system", Name: "logs", DaemonSet: test.kind == "daemonset", Claim: logsClaim, Min: 1}
+		s := apistep.Rollout{As: admin, Namespace: "kube-system", Name: "logs", DaemonSet: test.kind == "daemonset", Claim: logsClaim, Min: 1}
 		if done, err := s.Done(t.Context(), w.Host); done != test.done || done != (err == nil) {
 			t.Errorf("%s: done %t, %v", name, done, err)
 		}

@@ -14,6 +14,10 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -26,7 +30,7 @@ const (
 
 // haveAddon creates objects of an add-on, as an earlier run has.
 func haveAddon(w world, name string, objects ...string) {
-	must(w, step.AddonObjects{As: admin, Addon: name, Objects: objects}.Do(w.T.Context(), w.Host))
+	must(w, manifeststep.AddonObjects{As: admin, Addon: name, Objects: objects}.Do(w.T.Context(), w.Host))
 	for _, o := range objects {
 		must(w, step.Object{As: admin, Path: path.Dir(o), Name: path.Base(o), YAML: "apiVersion: v1\nmetadata: {name: " + path.Base(o) + "}\n"}.Do(w.T.Context(), w.Host))
 	}
@@ -40,7 +44,7 @@ func addonSamples() []sample {
 			kind: "addon-objects",
 			make: func(w world) step.Step {
 				haveAddon(w, "local-path", configMaps+"/local-path")
-				return step.AddonObjects{As: admin, Addon: "metrics-server", Objects: []string{configMaps + "/new", volumes + "/new"}}
+				return manifeststep.AddonObjects{As: admin, Addon: "metrics-server", Objects: []string{configMaps + "/new", volumes + "/new"}}
 			},
 			corrupt: forgotten,
 			silence: silentAPI,
@@ -49,7 +53,7 @@ func addonSamples() []sample {
 			kind: "addon-pruned",
 			make: func(w world) step.Step {
 				haveAddon(w, "metrics-server", configMaps+"/old", configMaps+"/new")
-				return step.AddonPruned{As: admin, Addon: "metrics-server", Objects: []string{configMaps + "/new"}}
+				return manifeststep.AddonPruned{As: admin, Addon: "metrics-server", Objects: []string{configMaps + "/new"}}
 			},
 			corrupt: more,
 			silence: silentAPI,
@@ -58,7 +62,7 @@ func addonSamples() []sample {
 			kind: "addons-off",
 			make: func(w world) step.Step {
 				haveAddon(w, "metrics-server", configMaps+"/old")
-				return step.AddonsOff{As: admin, On: []string{"local-path"}}
+				return manifeststep.AddonsOff{As: admin, On: []string{"local-path"}}
 			},
 			corrupt: more,
 			silence: silentAPI,
@@ -68,7 +72,7 @@ func addonSamples() []sample {
 			kind: "admitted",
 			make: func(w world) step.Step {
 				noWebhook(w)
-				return step.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}, Timeout: time.Minute}
+				return apistep.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}, Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { w.API.Webhook = nil },
 			corrupt: map[string]func(world){"no webhook": noWebhook},
@@ -78,7 +82,7 @@ func addonSamples() []sample {
 			kind: "retired",
 			make: func(w world) step.Step {
 				startApp(w)
-				return step.Retired{As: admin, Node: "w-1", Unit: appService, Pods: "k8s-app=agent"}
+				return hoststep.Retired{As: admin, Node: "w-1", Unit: appService, Pods: "k8s-app=agent"}
 			},
 			corrupt: map[string]func(world){"started": startApp},
 			silence: loop("/etc/systemd/system/" + appService),
@@ -87,7 +91,7 @@ func addonSamples() []sample {
 			kind: "object-ready",
 			make: func(w world) step.Step {
 				w.API.Put(apiServices+"/v1beta1.metrics.k8s.io", `{"status": {"conditions": [{"type": "Available", "status": "False", "reason": "MissingEndpoints"}]}}`)
-				return step.ObjectReady{As: admin, Path: apiServices, Name: "v1beta1.metrics.k8s.io", Condition: "Available", Timeout: time.Minute}
+				return apistep.ObjectReady{As: admin, Path: apiServices, Name: "v1beta1.metrics.k8s.io", Condition: "Available", Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.API.Put(apiServices+"/v1beta1.metrics.k8s.io", `{"status": {"conditions": [{"type": "Other", "status": "False"}, {"type": "Available", "status": "True"}]}}`)
@@ -108,7 +112,7 @@ func tlsSecretSample() sample {
 		kind: "tls-secret",
 		make: func(w world) step.Step {
 			trust(w, ca)
-			return step.TLSSecret{As: admin, Namespace: "kube-system", Name: "metrics-server-tls", Request: pki.PodServer("kube-system", "metrics-server")}
+			return certstep.TLSSecret{As: admin, Namespace: "kube-system", Name: "metrics-server-tls", Request: pki.PodServer("kube-system", "metrics-server")}
 		},
 		corrupt: map[string]func(world){
 			"expired": func(w world) { w.Clock = w.Clock.Add(2 * pki.LeafValidity) },
@@ -129,7 +133,7 @@ func TestRetiredWaitsForPods(t *testing.T) {
 	addPod(w, "kube-system/agent")
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	err := step.Retired{As: admin, Node: "w-1", Unit: appService, Pods: "k8s-app=agent"}.Do(ctx, w.Host)
+	err := hoststep.Retired{As: admin, Node: "w-1", Unit: appService, Pods: "k8s-app=agent"}.Do(ctx, w.Host)
 	if err == nil || !slices.Contains(w.Units.Active(), appService) {
 		t.Errorf("with a pod: %v, active are %q", err, w.Units.Active())
 	}
@@ -140,7 +144,7 @@ func TestDataOfAddonsStays(t *testing.T) {
 	w := steptest.New(t)
 	haveAddon(w, "registry", volumes+"/registry", configMaps+"/registry")
 	haveAddon(w, "metrics-server", configMaps+"/metrics-server")
-	off := step.AddonsOff{As: admin, On: []string{"metrics-server"}}
+	off := manifeststep.AddonsOff{As: admin, On: []string{"metrics-server"}}
 	for _, test := range []struct {
 		deleteData []string
 		want       []string
@@ -204,11 +208,11 @@ func TestAddressesAreFreed(t *testing.T) {
 		}
 		return found
 	}
-	must(w, step.AddonPruned{As: admin, Addon: "metallb", Objects: []string{pool}}.Do(t.Context(), w.Host))
+	must(w, manifeststep.AddonPruned{As: admin, Addon: "metallb", Objects: []string{pool}}.Do(t.Context(), w.Host))
 	if got := addresses(); len(got) != 2 {
 		t.Errorf("while MetalLB runs, only %q have addresses", got)
 	}
-	must(w, step.AddonPruned{As: admin, Addon: "metallb"}.Do(t.Context(), w.Host))
+	must(w, manifeststep.AddonPruned{As: admin, Addon: "metallb"}.Do(t.Context(), w.Host))
 	if got := addresses(); !slices.Equal(got, []string{"other"}) {
 		t.Errorf("switched off, %q have addresses", got)
 	}
@@ -216,7 +220,7 @@ func TestAddressesAreFreed(t *testing.T) {
 
 func TestAdmittedStoresNothing(t *testing.T) {
 	w := steptest.New(t)
-	done(t, w, step.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}}, true)
+	done(t, w, apistep.Admitted{Object: step.Object{As: admin, Path: configMaps, Name: "probe", YAML: "kind: ConfigMap"}}, true)
 	if o := w.API.Object(configMaps + "/probe"); o != nil {
 		t.Errorf("stored: %v", o)
 	}
@@ -244,7 +248,7 @@ func TestChallengesAreReleased(t *testing.T) {
 	w.API.Add(challenge, "metadata: {finalizers: [acme.cert-manager.io/finalizer]}")
 	w.API.Put("/apis/acme.cert-manager.io/v1/challenges", `{"items": [{"metadata": {"namespace": "shop", "name": "web"}}]}`)
 	for _, deleteData := range []bool{false, true} {
-		must(w, step.AddonPruned{As: admin, Addon: "cert-manager", DeleteData: deleteData}.Do(t.Context(), w.Host))
+		must(w, manifeststep.AddonPruned{As: admin, Addon: "cert-manager", DeleteData: deleteData}.Do(t.Context(), w.Host))
 		if meta, _ := w.API.Object(challenge)["metadata"].(map[string]any); (meta["finalizers"] == nil) != deleteData {
 			t.Errorf("delete data %t: %v", deleteData, meta)
 		}

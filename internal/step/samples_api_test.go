@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 )
 
 const (
@@ -41,7 +43,7 @@ func apiSamples() []sample {
 		{
 			kind: "entries",
 			make: func(world) step.Step {
-				return step.Entries{As: admin, Path: configMaps, Name: "muster-hosts", Data: map[string]string{"w-1": "10.0.0.21", "w-2": "10.0.0.22"}}
+				return apistep.Entries{As: admin, Path: configMaps, Name: "muster-hosts", Data: map[string]string{"w-1": "10.0.0.21", "w-2": "10.0.0.22"}}
 			},
 			corrupt: map[string]func(world){
 				"value": func(w world) { w.API.Set(configMaps+"/muster-hosts", "10.0.0.66", "data", "w-1") },
@@ -52,7 +54,7 @@ func apiSamples() []sample {
 			kind: "manifest",
 			make: func(w world) step.Step {
 				w.API.Put("/apis/example.org/v1", `{"resources": [{"name": "nets/status", "kind": "Net", "namespaced": true}, {"name": "nets", "kind": "Net", "namespaced": true}]}`)
-				return step.Manifest{As: admin, APIVersion: "example.org/v1", Kind: "Net", Name: "a", YAML: "spec: {size: 1}\n"}
+				return manifeststep.Manifest{As: admin, APIVersion: "example.org/v1", Kind: "Net", Name: "a", YAML: "spec: {size: 1}\n"}
 			},
 			corrupt: map[string]func(world){
 				"value": func(w world) { w.API.Set("/apis/example.org/v1/namespaces/default/nets/a", 2, "spec", "size") },
@@ -61,7 +63,7 @@ func apiSamples() []sample {
 		},
 		{
 			kind:    "ready",
-			make:    func(world) step.Step { return step.Ready{As: admin, Path: "/readyz", Timeout: time.Minute} },
+			make:    func(world) step.Step { return apistep.Ready{As: admin, Path: "/readyz", Timeout: time.Minute} },
 			fulfil:  func(w world) { w.API.Put("/readyz", "ok") },
 			silence: silentAPI,
 		},
@@ -69,7 +71,7 @@ func apiSamples() []sample {
 			kind: "node-ready",
 			make: func(w world) step.Step {
 				w.API.Put(nodePath, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"no CNI"}]}}`)
-				return step.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: time.Minute}
+				return apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.Write(kubeletCert, 0o600, "")
@@ -86,7 +88,7 @@ func apiSamples() []sample {
 			make: func(w world) step.Step {
 				w.Write(kubeletCert, 0o600, "")
 				w.API.Put(nodePath, `{"spec":{}}`)
-				return step.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Timeout: time.Minute}
+				return apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { w.API.Put(nodePath, `{"spec":{"podCIDR":"10.244.1.0/24"}}`) },
 			silence: func(w world) { w.Remove(kubeletCert) },
@@ -95,7 +97,7 @@ func apiSamples() []sample {
 			kind: "rollout",
 			make: func(w world) step.Step {
 				w.API.Put(rolloutPath, `{"status":{"availableReplicas":1}}`)
-				return step.Rollout{As: admin, Namespace: "kube-system", Name: "coredns", Min: 2, Timeout: time.Minute}
+				return apistep.Rollout{As: admin, Namespace: "kube-system", Name: "coredns", Min: 2, Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { w.API.Put(rolloutPath, `{"status":{"availableReplicas":2}}`) },
 			corrupt: map[string]func(world){"none": func(w world) { w.API.Put(rolloutPath, `{"status":{}}`) }},
@@ -105,7 +107,7 @@ func apiSamples() []sample {
 			kind: "rollout",
 			make: func(w world) step.Step {
 				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":3}}`)
-				return step.Rollout{As: admin, Namespace: "metallb-system", Name: "speaker", DaemonSet: true, Min: 1, Timeout: time.Minute}
+				return apistep.Rollout{As: admin, Namespace: "metallb-system", Name: "speaker", DaemonSet: true, Min: 1, Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.API.Put(daemonSetPath, `{"status":{"desiredNumberScheduled":3,"updatedNumberScheduled":3,"numberAvailable":1}}`)
@@ -144,7 +146,7 @@ func servingSamples() []sample {
 			make: func(w world) step.Step {
 				trusted(w)
 				from(pki.Kubernetes)(w) // as clusters of earlier versions have it
-				return step.ServingFrom{CAPath: ca}
+				return certstep.ServingFrom{CAPath: ca}
 			},
 			follows: from(pki.KubeletServing),
 			corrupt: map[string]func(world){
@@ -162,7 +164,7 @@ func servingSamples() []sample {
 			make: func(w world) step.Step {
 				trusted(w)
 				from(pki.Kubernetes)(w)
-				return step.Serves{CAPath: ca, Timeout: time.Minute}
+				return certstep.Serves{CAPath: ca, Timeout: time.Minute}
 			},
 			fulfil: from(pki.KubeletServing),
 			corrupt: map[string]func(world){
@@ -188,7 +190,7 @@ func identitySample() sample {
 		make: func(w world) step.Step {
 			trust(w, ca)
 			w.Write(kubeletCert, 0o600, "of another cluster")
-			return step.Identity{Request: pki.Kubelet("cp-1"), Server: "https://10.0.0.11:6443", CAPath: ca, Config: config}
+			return certstep.Identity{Request: pki.Kubelet("cp-1"), Server: "https://10.0.0.11:6443", CAPath: ca, Config: config}
 		},
 		corrupt: map[string]func(world){
 			"gone":            func(w world) { w.Remove(kubeletCert) },

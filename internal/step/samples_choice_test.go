@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -27,13 +28,13 @@ func choiceSamples() []sample {
 	return []sample{
 		{
 			kind:    "superseded",
-			make:    func(w world) step.Step { start(w); return step.Superseded{Unit: unit} },
+			make:    func(w world) step.Step { start(w); return hoststep.Superseded{Unit: unit} },
 			corrupt: map[string]func(world){"started again": start},
 			silence: func(w world) { w.Units.Fail = errSilent },
 		},
 		{
 			kind:    "superseded",
-			make:    func(w world) step.Step { start(w); return step.Superseded{Unit: unit, Mark: mark} },
+			make:    func(w world) step.Step { start(w); return hoststep.Superseded{Unit: unit, Mark: mark} },
 			corrupt: map[string]func(world){"started again": start},
 			silence: loop(mark),
 		},
@@ -43,7 +44,7 @@ func choiceSamples() []sample {
 				w.Write(mark, 0o644, "")
 				w.Write(program, 0o755, "ELF")
 				w.Exec.Programs[program] = func(context.Context, io.Reader, []string) (string, error) { return "", nil }
-				return step.Cleared{Mark: mark, Argv: []string{program, "--cleanup"}}
+				return hoststep.Cleared{Mark: mark, Argv: []string{program, "--cleanup"}}
 			},
 			corrupt: map[string]func(world){"used again": func(w world) { w.Write(mark, 0o644, "") }},
 			silence: loop(mark),
@@ -59,14 +60,14 @@ func choiceSamples() []sample {
 					w.Remove(mark)
 					return "", nil
 				}
-				return step.Cleared{Mark: mark, Argv: []string{program, "--wait"}, Unit: "leaving.service"}
+				return hoststep.Cleared{Mark: mark, Argv: []string{program, "--wait"}, Unit: "leaving.service"}
 			},
 			corrupt: map[string]func(world){"ended too early": func(w world) { w.Write(mark, 0o644, "") }},
 			silence: loop(mark),
 		},
 		{
 			kind:    "shim-unneeded",
-			make:    func(w world) step.Step { startShim(w, 0); return step.ShimUnneeded{} },
+			make:    func(w world) step.Step { startShim(w, 0); return hoststep.ShimUnneeded{} },
 			corrupt: map[string]func(world){"enabled again": func(w world) { startShim(w, 0) }},
 			silence: func(w world) { w.Units.Fail = errSilent },
 		},
@@ -87,7 +88,7 @@ func startShim(w world, containers int) {
 func TestShimStaysWhileItServes(t *testing.T) {
 	w := steptest.New(t)
 	startShim(w, 2)
-	s := step.ShimUnneeded{}
+	s := hoststep.ShimUnneeded{}
 	for range 2 {
 		must(w, s.Do(t.Context(), w.Host))
 		done(t, w, s, true)
@@ -114,11 +115,11 @@ func TestSupersededCountsAsRestart(t *testing.T) {
 	w.Write("/etc/systemd/system/old.service", 0o644, "")
 	must(w, w.Units.Restart(t.Context(), "old.service"))
 	for mark, want := range map[string]bool{"": true, "/run/missing": false} {
-		if got, err := (step.Superseded{Unit: "old.service", Mark: mark}).Restarts(t.Context(), w.Host, nil); got != want || err != nil {
+		if got, err := (hoststep.Superseded{Unit: "old.service", Mark: mark}).Restarts(t.Context(), w.Host, nil); got != want || err != nil {
 			t.Errorf("mark %q: %t, %v", mark, got, err)
 		}
 	}
-	if got, err := (step.Superseded{Unit: "missing.service"}).Restarts(t.Context(), w.Host, nil); got || err != nil {
+	if got, err := (hoststep.Superseded{Unit: "missing.service"}).Restarts(t.Context(), w.Host, nil); got || err != nil {
 		t.Errorf("a service that does not run: %t, %v", got, err)
 	}
 }

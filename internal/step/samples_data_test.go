@@ -11,6 +11,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -34,7 +36,7 @@ func dataSamples() []sample {
 			kind: "local-volumes",
 			make: func(w world) step.Step {
 				haveVolume(w, "w-1", "Delete")
-				return step.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}
+				return manifeststep.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}
 			},
 			resolve: func(w world) { w.API.Set(logsClaim, "2026-03-01T12:00:00Z", "metadata", "deletionTimestamp") },
 			silence: silentAPI,
@@ -43,7 +45,7 @@ func dataSamples() []sample {
 			kind: "addon-claims-off",
 			make: func(w world) step.Step {
 				haveVolume(w, "w-1", "Delete")
-				return step.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}
+				return manifeststep.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}
 			},
 			silence: silentAPI,
 		},
@@ -51,7 +53,7 @@ func dataSamples() []sample {
 			kind: "unshared",
 			make: func(w world) step.Step {
 				w.Write("/mnt/data/photos", 0o644, "")
-				return step.Unshared{Path: "/mnt/data"}
+				return hoststep.Unshared{Path: "/mnt/data"}
 			},
 			resolve: func(w world) {
 				w.Write(step.JournalPath, 0o600, `{"Before": {"Kind": "path", "Name": "/mnt/data", "Whole": true}}`+"\n{")
@@ -62,9 +64,9 @@ func dataSamples() []sample {
 }
 
 // claimOf returns the step of the add-on logs with these options.
-func claimOf(class, size string) step.AddonClaim {
+func claimOf(class, size string) manifeststep.AddonClaim {
 	text := fmt.Sprintf("spec: {storageClassName: %q, resources: {requests: {storage: %s}}}", class, size)
-	return step.AddonClaim{As: admin, Addon: "logs", Class: class, AnyClass: class == "", Size: size, YAML: text}
+	return manifeststep.AddonClaim{As: admin, Addon: "logs", Class: class, AnyClass: class == "", Size: size, YAML: text}
 }
 
 // haveClaim creates the bound claim of logs, of 10Gi.
@@ -109,7 +111,7 @@ func TestNoLocalVolumes(t *testing.T) {
 		if test.deleted {
 			must(w, step.NoObject{As: admin, Path: volumes, Name: "logs"}.Do(t.Context(), w.Host))
 		}
-		refuses(t, w, step.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}, test.want)
+		refuses(t, w, manifeststep.NoLocalVolumes{As: admin, Nodes: []string{"w-1"}}, test.want)
 	}
 }
 
@@ -120,18 +122,18 @@ func TestNoAddonClaimsKeepsOthers(t *testing.T) {
 	} {
 		w := steptest.New(t)
 		change(w)
-		if must(w, step.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}.Do(t.Context(), w.Host)); w.API.Object(logsClaim) == nil {
+		if must(w, manifeststep.NoAddonClaims{As: admin, Node: "w-1", Timeout: time.Minute}.Do(t.Context(), w.Host)); w.API.Object(logsClaim) == nil {
 			t.Errorf("a claim %s was deleted", name)
 		}
 	}
 }
 
 func TestAddonClaimChanges(t *testing.T) {
-	none, implied := step.AddonClaim{As: admin, Addon: "logs"}, claimOf("local-path", "10Gi")
+	none, implied := manifeststep.AddonClaim{As: admin, Addon: "logs"}, claimOf("local-path", "10Gi")
 	implied.AnyClass = true
 	for name, test := range map[string]struct {
 		class      string // of the claim that exists
-		wanted     step.AddonClaim
+		wanted     manifeststep.AddonClaim
 		size, want string
 	}{
 		"local-path is not expanded":  {"local-path", claimOf("local-path", "1Ti"), "10Gi", ""},
@@ -173,7 +175,7 @@ func TestDeleteDataNeedsLocalPath(t *testing.T) {
 	haveAddon(w, "local-path", configMaps+"/provisioner")
 	haveAddon(w, "logs", logsClaim)
 	haveClaim(w, "local-path")
-	off := step.AddonsOff{As: admin, DeleteData: []string{"logs"}}
+	off := manifeststep.AddonsOff{As: admin, DeleteData: []string{"logs"}}
 	refuses(t, w, off, "muster addons enable local-path")
 	off.On = []string{"local-path"}
 	refuses(t, w, off, "")
@@ -187,7 +189,7 @@ func TestObjectsOfOthersAreRefused(t *testing.T) {
 	helm := step.Object{As: admin, Path: configMaps, Name: "helm", YAML: "metadata: {namespace: kube-system}", Manager: "helm"}
 	must(w, helm.Do(t.Context(), w.Host))
 	must(w, step.Object{As: admin, Path: configMaps, Name: "former", YAML: "kind: ConfigMap"}.Do(t.Context(), w.Host))
-	s := step.AddonObjects{As: admin, Addon: "cert-manager", Objects: []string{namespace, kind, configMaps + "/former", configMaps + "/new", configMaps + "/helm"}}
+	s := manifeststep.AddonObjects{As: admin, Addon: "cert-manager", Objects: []string{namespace, kind, configMaps + "/former", configMaps + "/new", configMaps + "/helm"}}
 	refuses(t, w, s, "create: customresourcedefinitions/issuers.cert-manager.io, configmaps/helm -n kube-system: disable")
 	_, err := w.API.Call(t.Context(), admin, host.Call{Method: http.MethodDelete, Path: configMaps + "/helm"})
 	must(w, err)
@@ -197,7 +199,7 @@ func TestObjectsOfOthersAreRefused(t *testing.T) {
 
 func TestUnshared(t *testing.T) {
 	w := steptest.New(t)
-	s := step.Unshared{Path: "/mnt/data", Option: "addons.logs.buffer"}
+	s := hoststep.Unshared{Path: "/mnt/data", Option: "addons.logs.buffer"}
 	refuses(t, w, s, "")
 	w.Write("/mnt/data/lost+found/1", 0o600, "")
 	w.Write("/mnt/data/pvc-1_shop_db/table", 0o600, "")

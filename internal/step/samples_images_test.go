@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/image/imagearchive"
 	"github.com/muster-project/muster/internal/image/imagearchive/archivetest"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -23,7 +24,7 @@ func containerdOf(w *steptest.World) archivetest.Ctr {
 }
 
 // imageArchive returns the step for an archive with shopWeb and shopDB.
-func imageArchive(w *steptest.World) step.ImageArchive {
+func imageArchive(w *steptest.World) hoststep.ImageArchive {
 	w.Write("/opt/muster/bin/ctr", 0o755, "ELF")
 	w.Exec.Programs["/opt/muster/bin/ctr"] = func(_ context.Context, stdin io.Reader, argv []string) (string, error) {
 		return containerdOf(w).Run(stdin, argv)
@@ -42,7 +43,7 @@ func imageArchive(w *steptest.World) step.ImageArchive {
 		w.T.Fatal(err)
 	}
 	images := map[string]string{shopWeb: s.Images[shopWeb], shopDB: s.Images[shopDB]}
-	return step.ImageArchive{File: "shop.tar", Arch: "amd64", Images: images, Content: w.Upstream.AddBlob(layout).Compressed, Size: s.Size}
+	return hoststep.ImageArchive{File: "shop.tar", Arch: "amd64", Images: images, Content: w.Upstream.AddBlob(layout).Compressed, Size: s.Size}
 }
 
 func imageArchiveSamples() []sample {
@@ -56,7 +57,7 @@ func imageArchiveSamples() []sample {
 				"deleted":      func(w world) { w.Remove(web) },
 				"not pinned":   func(w world) { w.Write(web, 0o644, w.Read(web)[:len("sha256:")+64]) },
 				"other digest": func(w world) { w.Write(web, 0o644, "sha256:0 io.cri-containerd.pinned=pinned") },
-				"not recorded": func(w world) { w.Remove(step.ArchivedImagesPath) },
+				"not recorded": func(w world) { w.Remove(hoststep.ArchivedImagesPath) },
 			},
 			silence: func(w world) { w.Exec.Fail = errSilent },
 		},
@@ -66,14 +67,14 @@ func imageArchiveSamples() []sample {
 				if err := imageArchive(w).Do(context.Background(), w.Host); err != nil {
 					w.T.Fatal(err)
 				}
-				return step.ImagesUnpinned{Keep: []string{shopWeb}}
+				return hoststep.ImagesUnpinned{Keep: []string{shopWeb}}
 			},
 			corrupt: map[string]func(world){
-				"a deleted image is recorded": func(w world) { w.Write(step.ArchivedImagesPath, 0o644, "example.org/old:1\n") },
+				"a deleted image is recorded": func(w world) { w.Write(hoststep.ArchivedImagesPath, 0o644, "example.org/old:1\n") },
 			},
 			silence: func(w world) {
-				w.Remove(step.ArchivedImagesPath)
-				w.Write(step.ArchivedImagesPath+"/file", 0o644, "")
+				w.Remove(hoststep.ArchivedImagesPath)
+				w.Write(hoststep.ArchivedImagesPath+"/file", 0o644, "")
 			},
 		},
 	}
@@ -83,8 +84,8 @@ func TestImagesOfTheBundleStayPinned(t *testing.T) {
 	w := steptest.New(t)
 	execute(w, imageArchive(w))
 	w.Write("/var/lib/muster/images/example.org_shop_db_1", 0o644, "0123")
-	execute(w, step.ImagesUnpinned{})
-	if c := containerdOf(w); c.Pinned(shopWeb) || !c.Pinned(shopDB) || w.Exists(step.ArchivedImagesPath) {
+	execute(w, hoststep.ImagesUnpinned{})
+	if c := containerdOf(w); c.Pinned(shopWeb) || !c.Pinned(shopDB) || w.Exists(hoststep.ArchivedImagesPath) {
 		t.Errorf("the host has\n%s", w.Tree())
 	}
 }

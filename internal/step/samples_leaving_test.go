@@ -9,6 +9,8 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 )
 
 const attachments = "/apis/storage.k8s.io/v1/volumeattachments"
@@ -40,7 +42,7 @@ func addBudget(w world, name string, least int) {
 
 // recordon is a change of a node that muster has cordoned, and that is cordoned in the same
 // way again.
-func recordon(cordoned string, change step.Cordon) sample {
+func recordon(cordoned string, change apistep.Cordon) sample {
 	return sample{
 		kind: "cordon",
 		make: func(w world) step.Step {
@@ -63,7 +65,7 @@ func leavingSamples() []sample {
 			make: func(w world) step.Step {
 				addNode(w, "")
 				certify(w, kubeletCert, pki.Kubelet("w-1"))
-				return step.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}}
+				return certstep.Fingerprints{Node: "w-1", Certs: []string{kubeletCert}}
 			},
 			corrupt: map[string]func(world){
 				"renewed":    func(w world) { certify(w, kubeletCert, pki.Kubelet("w-1")) },
@@ -76,19 +78,19 @@ func leavingSamples() []sample {
 			kind: "cordon",
 			make: func(w world) step.Step {
 				addNode(w, "spec: {podCIDR: 10.244.1.0/24}\n")
-				return step.Cordon{As: admin, Node: "w-1", On: true}
+				return apistep.Cordon{As: admin, Node: "w-1", On: true}
 			},
 			corrupt: map[string]func(world){"lifted": func(w world) { w.API.Set(nodePath, false, "spec", "unschedulable") }},
 			silence: silentAPI,
 		},
-		recordon(byMuster, step.Cordon{As: admin, Node: "w-1"}),
-		recordon(temporary, step.Cordon{As: admin, Node: "w-1", On: true}),
-		recordon(temporary, step.Cordon{As: admin, Node: "w-1", Temporary: true}),
+		recordon(byMuster, apistep.Cordon{As: admin, Node: "w-1"}),
+		recordon(temporary, apistep.Cordon{As: admin, Node: "w-1", On: true}),
+		recordon(temporary, apistep.Cordon{As: admin, Node: "w-1", Temporary: true}),
 		{
 			kind: "outofservice",
 			make: func(w world) step.Step {
 				addNode(w, "spec: {taints: [{key: gpu, effect: NoSchedule}]}\nstatus: {conditions: [{type: Ready, status: Unknown}]}\n")
-				return step.OutOfService{As: admin, Node: "w-1", On: true}
+				return apistep.OutOfService{As: admin, Node: "w-1", On: true}
 			},
 			corrupt: map[string]func(world){"taint gone": func(w world) { w.API.Set(nodePath, []any{}, "spec", "taints") }},
 			silence: silentAPI,
@@ -97,7 +99,7 @@ func leavingSamples() []sample {
 			kind: "outofservice",
 			make: func(w world) step.Step {
 				addNode(w, dead)
-				return step.OutOfService{As: admin, Node: "w-1"}
+				return apistep.OutOfService{As: admin, Node: "w-1"}
 			},
 			corrupt: map[string]func(world){"tainted again": func(w world) { addNode(w, dead) }},
 			silence: silentAPI,
@@ -107,7 +109,7 @@ func leavingSamples() []sample {
 			make: func(w world) step.Step {
 				addNode(w, "")
 				addPod(w, "shop/cart-1")
-				return step.Drain{As: admin, Node: "w-1", Timeout: time.Minute}
+				return apistep.Drain{As: admin, Node: "w-1", Timeout: time.Minute}
 			},
 			corrupt: map[string]func(world){"another pod": func(w world) { addPod(w, "shop/cart-2") }},
 			silence: silentAPI,
@@ -116,7 +118,7 @@ func leavingSamples() []sample {
 			kind: "node-absent",
 			make: func(w world) step.Step {
 				addNode(w, "")
-				return step.NodeAbsent{As: admin, Node: "w-1", UID: nodePath, Timeout: time.Minute}
+				return apistep.NodeAbsent{As: admin, Node: "w-1", UID: nodePath, Timeout: time.Minute}
 			},
 			corrupt: map[string]func(world){"registered again": func(w world) { addNode(w, "") }},
 			silence: silentAPI,
@@ -126,7 +128,7 @@ func leavingSamples() []sample {
 			make: func(w world) step.Step {
 				w.API.Add(attachments+"/a", "spec: {nodeName: w-1, attacher: csi.example.com, source: {persistentVolumeName: pv-7}}\n")
 				w.API.Add(attachments+"/b", "spec: {nodeName: w-2}\n")
-				return step.VolumesDetached{As: admin, Node: "w-1", Timeout: time.Minute}
+				return apistep.VolumesDetached{As: admin, Node: "w-1", Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { w.API.Set(attachments+"/a", "w-2", "spec", "nodeName") },
 			corrupt: map[string]func(world){"attached": func(w world) { w.API.Set(attachments+"/a", "w-1", "spec", "nodeName") }},

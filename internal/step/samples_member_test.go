@@ -12,6 +12,8 @@ import (
 
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -76,7 +78,7 @@ func memberSamples() []sample {
 			kind: "member-absent",
 			make: func(w world) step.Step {
 				addMembers(w, "cp-1", "cp-2")
-				return step.MemberAbsent{Member: "cp-2"}
+				return etcdstep.MemberAbsent{Member: "cp-2"}
 			},
 			corrupt: map[string]func(world){"joined again": func(w world) { addMembers(w, "cp-1", "cp-2") }},
 			silence: silence,
@@ -85,7 +87,7 @@ func memberSamples() []sample {
 			kind: "member-alone",
 			make: func(w world) step.Step {
 				addMembers(w, "cp-1", "cp-2")
-				return step.MemberAlone{}
+				return etcdstep.MemberAlone{}
 			},
 			corrupt: map[string]func(world){"joined again": func(w world) { addMembers(w, "cp-1", "cp-2") }},
 			silence: silence,
@@ -94,7 +96,7 @@ func memberSamples() []sample {
 			kind: "not-leader",
 			make: func(w world) step.Step {
 				addMembers(w, "cp-1", "cp-2")
-				return step.NotLeader{Member: "cp-2"}
+				return etcdstep.NotLeader{Member: "cp-2"}
 			},
 			corrupt: map[string]func(world){"elected": func(w world) { addMembers(w, "cp-1", "cp-2") }},
 			silence: silence,
@@ -103,7 +105,7 @@ func memberSamples() []sample {
 			kind: "stopped",
 			make: func(w world) step.Step {
 				startApp(w)
-				return step.Stopped{Unit: appService}
+				return hoststep.Stopped{Unit: appService}
 			},
 			corrupt: map[string]func(world){"started": startApp},
 			silence: func(w world) { w.Units.Fail = errSilent },
@@ -115,15 +117,15 @@ func memberSamples() []sample {
 func TestMemberThatTheQuorumNeeds(t *testing.T) {
 	w := steptest.New(t)
 	addMembers(w, "cp-1")
-	for _, s := range []step.Step{step.MemberAbsent{Member: "cp-1", WhatIf: true}, step.MemberAbsent{Member: "cp-1"}} {
+	for _, s := range []step.Step{etcdstep.MemberAbsent{Member: "cp-1", WhatIf: true}, etcdstep.MemberAbsent{Member: "cp-1"}} {
 		done(t, w, s, false)
 		if err := s.Do(t.Context(), w.Host); err == nil || !strings.Contains(err.Error(), "the only voting member") {
 			t.Errorf("%s: got %v", s, err)
 		}
 		done(t, w, s, false)
 	}
-	done(t, w, step.MemberAbsent{Member: "cp-2", WhatIf: true}, true) // it left before
-	done(t, w, step.NotLeader{Member: "cp-1"}, true)                  // nobody else could lead
+	done(t, w, etcdstep.MemberAbsent{Member: "cp-2", WhatIf: true}, true) // it left before
+	done(t, w, etcdstep.NotLeader{Member: "cp-1"}, true)                  // nobody else could lead
 }
 
 // A member is not recovered while another one answers.
@@ -136,14 +138,14 @@ func TestMemberThatNeedsNoRecovery(t *testing.T) {
 		}
 		return `{"reason": "cp-2 answers"}`, steptest.ExitError(etcd.ExitRefused)
 	}
-	for _, s := range []step.Step{step.MemberAlone{WhatIf: true}, step.MemberAlone{}} {
+	for _, s := range []step.Step{etcdstep.MemberAlone{WhatIf: true}, etcdstep.MemberAlone{}} {
 		done(t, w, s, false)
 		if err := s.Do(t.Context(), w.Host); err == nil || err.Error() != "cp-2 answers" {
 			t.Errorf("%s: got %v", s, err)
 		}
 	}
 	addMembers(w, "cp-1", "cp-2") // of which cp-2 does not answer
-	done(t, w, step.MemberAlone{WhatIf: true}, true)
+	done(t, w, etcdstep.MemberAlone{WhatIf: true}, true)
 }
 
 // A file that may not be replaced is written only where there is none.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 func networkSamples() []sample {
@@ -30,7 +31,7 @@ func networkSamples() []sample {
 			kind: "resolves",
 			make: func(w world) step.Step {
 				dns = newDNS(w)
-				return step.Resolves{Server: dns.addr(), Name: "kubernetes.default.svc.cluster.local.", Timeout: time.Minute}
+				return apistep.Resolves{Server: dns.addr(), Name: "kubernetes.default.svc.cluster.local.", Timeout: time.Minute}
 			},
 			fulfil:  func(world) { dns.known.Store(true) },
 			corrupt: map[string]func(world){"unknown name": func(world) { dns.known.Store(false) }},
@@ -47,7 +48,7 @@ func networkSamples() []sample {
 					}
 				}))
 				w.T.Cleanup(web.Close)
-				return step.Answers{URL: web.URL + "/metrics", Text: "synced", Timeout: time.Minute}
+				return apistep.Answers{URL: web.URL + "/metrics", Text: "synced", Timeout: time.Minute}
 			},
 			fulfil:  func(world) { ready.Store(true) },
 			corrupt: map[string]func(world){"without the text": func(world) { ready.Store(false) }},
@@ -63,7 +64,7 @@ func networkSamples() []sample {
 					}
 				}))
 				w.T.Cleanup(web.Close)
-				return step.Answers{URL: web.URL + "/healthz", Timeout: time.Minute}
+				return apistep.Answers{URL: web.URL + "/healthz", Timeout: time.Minute}
 			},
 			fulfil:  func(world) { ready.Store(true) },
 			corrupt: map[string]func(world){"503": func(world) { ready.Store(false) }},

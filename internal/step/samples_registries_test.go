@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/credentials/secret"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -20,9 +21,9 @@ const (
 	hubCA     = "/etc/containerd/certs.d/docker.io/ca.pem"
 )
 
-func hub(password string) step.Registries {
-	server := templates.RegistryHost{User: "me", CA: step.RegistryCA("docker.io")}
-	s := step.Registries{Hosts: []step.RegistryHosts{{Name: "docker.io", CA: "pem", Config: templates.RegistryHosts{Server: server}}}}
+func hub(password string) hoststep.Registries {
+	server := templates.RegistryHost{User: "me", CA: hoststep.RegistryCA("docker.io")}
+	s := hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "docker.io", CA: "pem", Config: templates.RegistryHosts{Server: server}}}}
 	s.Hosts[0].Config.Server.Password = secret.Text(password)
 	return s
 }
@@ -68,7 +69,7 @@ func TestRegistriesKeep(t *testing.T) {
 
 func TestOptionalRegistries(t *testing.T) {
 	const dir = "/etc/containerd/certs.d/_default/"
-	s := step.Registries{Hosts: []step.RegistryHosts{{Name: "_default", Optional: true}}}
+	s := hoststep.Registries{Hosts: []hoststep.RegistryHosts{{Name: "_default", Optional: true}}}
 	for _, test := range []struct {
 		file, text string
 		stays      bool

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -33,7 +34,7 @@ func restoreSamples() []sample {
 			kind: "restored",
 			make: func(w world) step.Step {
 				addRestore(w)
-				return step.RestoredMember{Snapshot: w.Upstream.AddBlob("snapshot"), Run: "20261222T010203Z"}
+				return etcdstep.RestoredMember{Snapshot: w.Upstream.AddBlob("snapshot"), Run: "20261222T010203Z"}
 			},
 			corrupt: map[string]func(world){
 				"restored by another run": func(w world) { w.Write("/var/lib/etcd/restored", 0o600, "20261221T010203Z") },
@@ -44,7 +45,7 @@ func restoreSamples() []sample {
 			kind: "copied",
 			make: func(w world) step.Step {
 				w.Write("/etc/app/key", 0o600, "old")
-				return step.Copied{From: "/etc/app/key", To: "/etc/app/key.before"}
+				return etcdstep.Copied{From: "/etc/app/key", To: "/etc/app/key.before"}
 			},
 			corrupt: map[string]func(world){"gone": func(w world) { w.Remove("/etc/app/key.before") }},
 			silence: loop("/etc/app/key"),
@@ -53,7 +54,7 @@ func restoreSamples() []sample {
 			kind: "no-member",
 			make: func(w world) step.Step {
 				w.Write(memberData, 0o600, "old")
-				return step.NoMember{Run: "20261222T010203Z"}
+				return etcdstep.NoMember{Run: "20261222T010203Z"}
 			},
 			corrupt: map[string]func(world){"started": func(w world) {
 				w.Remove("/var/lib/etcd")
@@ -67,7 +68,7 @@ func restoreSamples() []sample {
 func TestFormerDataOfEtcdStay(t *testing.T) {
 	w := steptest.New(t)
 	w.Write(memberData, 0o600, "old")
-	apply(t, w, step.NoMember{Run: "20261222T010203Z"})
+	apply(t, w, etcdstep.NoMember{Run: "20261222T010203Z"})
 	if got := w.Read("/var/lib/etcd/member.before-restore-20261222T010203Z/snap/db"); got != "old" {
 		t.Errorf("got %q", got)
 	}
@@ -77,7 +78,7 @@ func TestFormerDataOfEtcdStay(t *testing.T) {
 func TestRestoreOfADamagedSnapshot(t *testing.T) {
 	w := steptest.New(t)
 	addRestore(w)
-	s := step.RestoredMember{Snapshot: w.Upstream.AddBlob("snapshot"), Run: "20261222T010203Z"}
+	s := etcdstep.RestoredMember{Snapshot: w.Upstream.AddBlob("snapshot"), Run: "20261222T010203Z"}
 	s.Snapshot.SHA256 = w.Upstream.AddBlob("another").SHA256
 	if err := s.Do(t.Context(), w.Host); !errors.Is(err, step.ErrContent) {
 		t.Errorf("got %v", err)

@@ -15,6 +15,9 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -66,7 +69,7 @@ func rollingSamples() []sample {
 			kind: "command",
 			make: func(w world) step.Step {
 				addServiceManager(w)
-				return step.Command{Argv: []string{"echo", "it's", "$HOME\n"}, Run: "1"}
+				return hoststep.Command{Argv: []string{"echo", "it's", "$HOME\n"}, Run: "1"}
 			},
 			corrupt: map[string]func(world){
 				"another run": func(w world) { w.Write(rollingResult, 0o600, "2 0\n") },
@@ -77,7 +80,7 @@ func rollingSamples() []sample {
 		},
 		{
 			kind:    "reboot",
-			make:    func(w world) step.Step { addBoot(w); return step.Reboot{Run: "1"} },
+			make:    func(w world) step.Step { addBoot(w); return hoststep.Reboot{Run: "1"} },
 			follows: boot,
 			corrupt: map[string]func(world){
 				"another run":  func(w world) { w.Write(rollingMark, 0o600, "2 1") },
@@ -90,7 +93,7 @@ func rollingSamples() []sample {
 			make: func(w world) step.Step {
 				addLogind(w, "b false\n")
 				w.Write("/etc/systemd/system/kubelet.service", 0o644, "")
-				return step.Running{Units: []string{"kubelet.service"}, Timeout: time.Minute}
+				return hoststep.Running{Units: []string{"kubelet.service"}, Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				addLogind(w, "b false\n")
@@ -106,7 +109,7 @@ func rollingSamples() []sample {
 			kind: "quorum-without",
 			make: func(w world) step.Step {
 				addMembersState(w, "cp-2")
-				return step.QuorumWithout{Member: "cp-1", Timeout: time.Minute}
+				return etcdstep.QuorumWithout{Member: "cp-1", Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { addMembersState(w) },
 			corrupt: map[string]func(world){"another one is down": func(w world) { addMembersState(w, "cp-3") }},
@@ -129,7 +132,7 @@ func TestCommand(t *testing.T) {
 		w := steptest.New(t)
 		addServiceManager(w)
 		var got strings.Builder
-		s := step.Command{Argv: c.argv, Run: "1"}
+		s := hoststep.Command{Argv: c.argv, Run: "1"}
 		err := s.DoReporting(t.Context(), w.Host, func(text string) { got.WriteString(text) })
 		if got.String() != c.want || (err == nil) != (c.err == "") || err != nil && err.Error() != c.err {
 			t.Errorf("%q: got %q, %v", c.argv, got.String(), err)
@@ -145,7 +148,7 @@ func TestCommand(t *testing.T) {
 func TestCommandWithoutResult(t *testing.T) {
 	w := steptest.New(t)
 	w.Exec.Programs["systemd-run"] = func(context.Context, io.Reader, []string) (string, error) { return "", nil }
-	s := step.Command{Argv: []string{"true"}, Run: "1"}
+	s := hoststep.Command{Argv: []string{"true"}, Run: "1"}
 	if err := s.Do(t.Context(), w.Host); err == nil || !strings.Contains(err.Error(), "without an exit code") {
 		t.Errorf("got %v", err)
 	}
@@ -183,7 +186,7 @@ func TestRebootIfRequired(t *testing.T) {
 			}
 			return "", nil
 		}
-		if got, err := (step.Reboot{Run: "1", IfRequired: true}).Done(t.Context(), w.Host); got == c.reboot || err != nil {
+		if got, err := (hoststep.Reboot{Run: "1", IfRequired: true}).Done(t.Context(), w.Host); got == c.reboot || err != nil {
 			t.Errorf("%s: done %t, %v", name, got, err)
 		}
 	}
@@ -194,7 +197,7 @@ func TestNodeReadyInThisBoot(t *testing.T) {
 	w := steptest.New(t)
 	addBoot(w)
 	w.Write(kubeletCert, 0o600, "")
-	s := step.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", ThisBoot: true, Timeout: time.Minute}
+	s := apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", ThisBoot: true, Timeout: time.Minute}
 	for id, want := range map[string]bool{"0": false, "1": true} {
 		w.API.Put(nodePath, fmt.Sprintf(`{"status":{"conditions":[{"type":"Ready","status":"True"}],"nodeInfo":{"bootID":%q}}}`, id))
 		if got, err := s.Done(t.Context(), w.Host); got != want || (err == nil) != want {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -40,7 +41,7 @@ func rotationSamples() []sample {
 	return []sample{
 		{
 			kind: "bridge",
-			make: func(w world) step.Step { twoCAs(w, ca); return step.BridgeCertificate{CA: ca} },
+			make: func(w world) step.Step { twoCAs(w, ca); return certstep.BridgeCertificate{CA: ca} },
 			corrupt: wrongAttributes(bridge, 0o644, map[string]func(world){
 				"truncated":      func(w world) { truncate(w, bridge) },
 				"another new CA": func(w world) { twoCAs(w, ca) },
@@ -51,8 +52,8 @@ func rotationSamples() []sample {
 			kind: "current-ca",
 			make: func(w world) step.Step {
 				twoCAs(w, ca)
-				must(w, step.BridgeCertificate{CA: ca}.Do(context.Background(), w.Host))
-				return step.CurrentCA{CA: ca, Trust: pki.Generations(), Sign: pki.New, Restart: []string{"muster-signer.service"}}
+				must(w, certstep.BridgeCertificate{CA: ca}.Do(context.Background(), w.Host))
+				return certstep.CurrentCA{CA: ca, Trust: pki.Generations(), Sign: pki.New, Restart: []string{"muster-signer.service"}}
 			},
 			corrupt: map[string]func(world){
 				"key mode":              func(w world) { w.Chmod(key, 0o644) },
@@ -70,7 +71,7 @@ func rotationSamples() []sample {
 			kind: "ca-loaded",
 			make: func(w world) step.Step {
 				twoCAs(w, pki.KubeletServing)
-				return step.CALoaded{CA: pki.KubeletServing, Sign: pki.New}
+				return certstep.CALoaded{CA: pki.KubeletServing, Sign: pki.New}
 			},
 			fulfil:  func(w world) { w.Clock = time.Now().Add(6 * time.Minute) },
 			corrupt: map[string]func(world){"a moment ago": func(w world) { w.Clock = time.Now() }},
@@ -85,7 +86,7 @@ func rotationSamples() []sample {
 				w.Upstream.NewCA(pki.Kubernetes)
 				trust(w, cert)
 				w.API.Add(published, "data:\n  requestheader-allowed-names: '[]'\n  client-ca-file: "+former)
-				return step.PublishedCAs{As: admin}
+				return certstep.PublishedCAs{As: admin}
 			},
 			corrupt: map[string]func(world){"added again": func(w world) {
 				other, _, err := pki.NewCA("kubernetes", w.Clock, pki.CAValidity)
@@ -154,19 +155,19 @@ func TestRestartsByCAs(t *testing.T) {
 	w := steptest.New(t)
 	const ca = pki.Kubernetes
 	twoCAs(w, ca)
-	apply(t, w, step.BridgeCertificate{CA: ca})
+	apply(t, w, certstep.BridgeCertificate{CA: ca})
 	w.Write("/etc/systemd/system/app.service", 0o644, "[Service]\n")
 	app := step.Unit{Name: "app.service", Inputs: []string{inPKI(ca.CertFile())}}
 	apply(t, w, app)
-	state := func(sign pki.Generation, trusted ...pki.Generation) step.CurrentCA {
-		return step.CurrentCA{CA: ca, Trust: trusted, Sign: sign}
+	state := func(sign pki.Generation, trusted ...pki.Generation) certstep.CurrentCA {
+		return certstep.CurrentCA{CA: ca, Trust: trusted, Sign: sign}
 	}
 	old := time.Now().Add(-24 * time.Hour)
 	w.Age(inPKI(ca.CertFile()), old)
 	w.Age("/etc/systemd/system/app.service", old)
 	for _, boots := range []bool{false, true} {
 		for _, s := range []struct {
-			step     step.CurrentCA
+			step     certstep.CurrentCA
 			restarts bool
 		}{
 			{state(pki.Former, pki.Generations()...), false}, {state(pki.New, pki.Generations()...), false}, {state(pki.Former, pki.Former), false},

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -100,7 +102,7 @@ func fileSamples() []sample {
 		},
 		{
 			kind:     "aside",
-			make:     func(w world) step.Step { w.Write(dir+"/db", 0o600, "x"); return step.Aside{Path: dir} },
+			make:     func(w world) step.Step { w.Write(dir+"/db", 0o600, "x"); return hoststep.Aside{Path: dir} },
 			corrupt:  map[string]func(world){"a second one": func(w world) { w.Write(dir+"/db", 0o600, "y") }},
 			hopeless: []string{"a second one"},
 			silence:  loop(dir),
@@ -124,7 +126,7 @@ func systemSamples() []sample {
 			kind: "sysctls",
 			make: func(w world) step.Step {
 				w.Write(sysctl, 0o644, "0\n")
-				return step.Sysctls{Values: map[string]string{"net.ipv4.ip_forward": "1"}}
+				return hoststep.Sysctls{Values: map[string]string{"net.ipv4.ip_forward": "1"}}
 			},
 			corrupt: map[string]func(world){
 				"value": func(w world) { w.Write(sysctl, 0o644, "2\n") },
@@ -140,7 +142,7 @@ func systemSamples() []sample {
 			make: func(w world) step.Step {
 				w.Write(kubeletProgram, 0o755, "")
 				w.Exec.Programs[kubeletProgram] = func(context.Context, io.Reader, []string) (string, error) { return "", nil }
-				return step.Accepted{Name: "kubelet", Argv: []string{kubeletProgram, "--version"}}
+				return hoststep.Accepted{Name: "kubelet", Argv: []string{kubeletProgram, "--version"}}
 			},
 			corrupt: map[string]func(world){"other settings": func(w world) { w.Write("/var/lib/muster/accepted/kubelet", 0o600, "other") }},
 			silence: loop("/var/lib/muster/accepted/kubelet"),
@@ -166,14 +168,14 @@ func systemSamples() []sample {
 					w.Remove("/sys/class/net/" + argv[len(argv)-1])
 					return "", nil
 				}
-				return step.NoDevice{Name: "cni0"}
+				return hoststep.NoDevice{Name: "cni0"}
 			},
 			corrupt: map[string]func(world){"made again": func(w world) { w.Write("/sys/class/net/cni0", 0o644, "") }},
 			silence: loop("/sys/class/net/cni0"),
 		},
 		{
 			kind:    "user",
-			make:    func(world) step.Step { return step.User{Name: "etcd"} },
+			make:    func(world) step.Step { return hoststep.User{Name: "etcd"} },
 			silence: func(w world) { w.Users.Fail = errSilent },
 		},
 		{
@@ -204,7 +206,7 @@ func keySamples() []sample {
 	return []sample{
 		{
 			kind: "authority",
-			make: func(world) step.Step { return step.Authority{CA: pki.Kubernetes, CertPath: caCert, KeyPath: caKey} },
+			make: func(world) step.Step { return certstep.Authority{CA: pki.Kubernetes, CertPath: caCert, KeyPath: caKey} },
 			corrupt: map[string]func(world){
 				"key mode":              func(w world) { w.Chmod(caKey, 0o640) },
 				"key owner":             func(w world) { w.Chown(caKey) },
@@ -222,7 +224,7 @@ func keySamples() []sample {
 		{
 			kind: "shared-key",
 			make: func(world) step.Step {
-				return step.SharedKey{CA: pki.Kubernetes, CertPath: caCert, KeyPath: caKey}
+				return certstep.SharedKey{CA: pki.Kubernetes, CertPath: caCert, KeyPath: caKey}
 			},
 			corrupt: map[string]func(world){
 				"key mode":              func(w world) { w.Chmod(caKey, 0o640) },
@@ -241,7 +243,7 @@ func keySamples() []sample {
 		{
 			kind: "shared-key",
 			make: func(world) step.Step {
-				return step.SharedKey{CA: pki.ServiceAccounts, CertPath: saPub, KeyPath: saKey}
+				return certstep.SharedKey{CA: pki.ServiceAccounts, CertPath: saPub, KeyPath: saKey}
 			},
 			corrupt: map[string]func(world){
 				"key truncated": func(w world) { truncate(w, saKey) },
@@ -252,7 +254,7 @@ func keySamples() []sample {
 		},
 		{
 			kind: "signing-key",
-			make: func(world) step.Step { return step.SigningKey{PrivatePath: saKey, PublicPath: saPub} },
+			make: func(world) step.Step { return certstep.SigningKey{PrivatePath: saKey, PublicPath: saPub} },
 			corrupt: map[string]func(world){
 				"private mode":      func(w world) { w.Chmod(saKey, 0o644) },
 				"private owner":     func(w world) { w.Chown(saKey) },
@@ -267,7 +269,7 @@ func keySamples() []sample {
 		},
 		{
 			kind: "trust",
-			make: func(world) step.Step { return step.Trust{CA: pki.Etcd, Path: caCert} },
+			make: func(world) step.Step { return certstep.Trust{CA: pki.Etcd, Path: caCert} },
 			corrupt: wrongAttributes(caCert, 0o644, map[string]func(world){
 				"truncated": func(w world) { truncate(w, caCert) },
 				"other CA":  func(w world) { w.Upstream.NewCA(pki.Etcd) },
@@ -278,7 +280,7 @@ func keySamples() []sample {
 			kind: "certificate",
 			make: func(w world) step.Step {
 				trust(w, caCert)
-				return step.Certificate{Request: request, CertPath: cert, KeyPath: key, CAPath: caCert}
+				return certstep.Certificate{Request: request, CertPath: cert, KeyPath: key, CAPath: caCert}
 			},
 			corrupt: map[string]func(world){
 				"key mode":              func(w world) { w.Chmod(key, 0o644) },
@@ -355,7 +357,7 @@ func programSamples() []sample {
 			kind: "healthy",
 			make: func(w world) step.Step {
 				w.Exec.Programs["etcd-health"] = func(context.Context, io.Reader, []string) (string, error) { return "", steptest.ExitError(1) }
-				return step.Healthy{Argv: []string{"etcd-health"}, Unit: "etcd.service", Timeout: time.Minute}
+				return apistep.Healthy{Argv: []string{"etcd-health"}, Unit: "etcd.service", Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.Exec.Programs["etcd-health"] = func(context.Context, io.Reader, []string) (string, error) { return "", nil }

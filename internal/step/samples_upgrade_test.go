@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -65,7 +67,7 @@ func upgradeSamples() []sample {
 		},
 		{
 			kind:    "backup",
-			make:    func(w world) step.Step { addBackups(w); return step.Backup{Within: time.Hour} },
+			make:    func(w world) step.Step { addBackups(w); return etcdstep.Backup{Within: time.Hour} },
 			corrupt: map[string]func(world){"two hours later": func(w world) { w.Clock = w.Clock.Add(2 * time.Hour) }},
 			silence: func(w world) { w.Exec.Fail = errSilent },
 		},
@@ -73,7 +75,7 @@ func upgradeSamples() []sample {
 			kind: "settled",
 			make: func(w world) step.Step {
 				addPod(w, "shop/cart-1", "status.conditions: [{type: Ready, status: 'False'}]")
-				return step.Settled{As: admin, Timeout: time.Minute}
+				return apistep.Settled{As: admin, Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.API.Set("/api/v1/namespaces/shop/pods/cart-1", parse(w, "[{type: Ready, status: 'True'}]"), "status", "conditions")
@@ -149,7 +151,7 @@ func TestSettledIgnores(t *testing.T) {
 	addPod(w, "shop/alone", broken, "metadata.ownerReferences: []")
 	addPod(w, "shop/before-1", broken, "metadata.ownerReferences: [{kind: ReplicaSet, name: before, controller: true}]")
 	addPod(w, "shop/ended", "status.phase: Succeeded")
-	s := step.Settled{As: admin, Except: []string{"ReplicaSet shop/before"}}
+	s := apistep.Settled{As: admin, Except: []string{"ReplicaSet shop/before"}}
 	done(t, w, s, true)
 	s.Except = nil
 	if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: shop/before-1 on w-1" {
@@ -166,8 +168,8 @@ func TestConditionsCompareVersions(t *testing.T) {
 	addNode(w, "status: {nodeInfo: {kubeletVersion: v1.36.8}, conditions: [{type: Ready, status: 'True'}]}")
 	for version, want := range map[string]bool{"": true, "1.36.8": true, "1.37.3": false} {
 		for _, s := range []step.Step{
-			step.Ready{As: admin, Path: "/readyz", Version: version},
-			step.NodeReady{As: admin, Node: "w-1", Condition: "Ready", Version: version},
+			apistep.Ready{As: admin, Path: "/readyz", Version: version},
+			apistep.NodeReady{As: admin, Node: "w-1", Condition: "Ready", Version: version},
 		} {
 			got, err := s.Done(t.Context(), w.Host)
 			if got != want || !want && !strings.HasSuffix(fmt.Sprint(err), "reports version 1.36.8 instead of 1.37.3") {
@@ -185,11 +187,11 @@ func TestSettledWaitsForPodsThatAreNotCreated(t *testing.T) {
 		at := "/apis/apps/v1/namespaces/shop/" + resource + "/cart"
 		w.API.Add(at, "spec: {replicas: 2}\nstatus: {replicas: 1}")
 		w.API.Add(at+"-deleted", "metadata: {deletionTimestamp: '2026-03-01T12:00:00Z'}\nspec: {replicas: 2}")
-		s := step.Settled{As: admin}
+		s := apistep.Settled{As: admin}
 		if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: "+kind+" shop/cart (1 of 2 pods exist)" {
 			t.Errorf("%s: %v", kind, err)
 		}
-		done(t, w, step.Settled{As: admin, Except: []string{kind + " shop/cart"}}, true)
+		done(t, w, apistep.Settled{As: admin, Except: []string{kind + " shop/cart"}}, true)
 		w.API.Set(at, 2, "status", "replicas")
 		done(t, w, s, true)
 	}

@@ -35,12 +35,12 @@ const runtimePrograms = templates.ReleasesDir + "/[^/]+/[^/]+/bin/(containerd[^/
 // container runtime: the one that the policy has for the same programs in /usr/bin.
 type PolicyModule struct{}
 
-var _ = declare[PolicyModule]("policy-module", stays)
+var _ = Declare[PolicyModule]("policy-module", Stays)
 
 func (PolicyModule) String() string { return "SELinux module " + PolicyModulePath }
 
 // Touches returns the source. A reset that finds the step in the journal calls RemovePolicyModule.
-func (PolicyModule) Touches() []Touch { return paths(PolicyModulePath) }
+func (PolicyModule) Touches() []Touch { return TouchPaths(PolicyModulePath) }
 
 func (PolicyModule) source() File {
 	return File{Path: PolicyModulePath, Mode: 0o644, Data: fmt.Sprintf(
@@ -51,7 +51,7 @@ var policyName = regexp.MustCompile(`(?m)^\s*SELINUXTYPE=(\S+)`)
 
 // installed reports whether the file contexts of the configured policy have the module's.
 func (PolicyModule) installed(h *host.Host) (bool, error) {
-	config, err := readIfExists(h, "/etc/selinux/config")
+	config, err := ReadIfExists(h, "/etc/selinux/config")
 	if err != nil {
 		return false, err
 	}
@@ -59,7 +59,7 @@ func (PolicyModule) installed(h *host.Host) (bool, error) {
 	if m := policyName.FindStringSubmatch(config); m != nil {
 		name = m[1]
 	}
-	contexts, err := readIfExists(h, filepath.Join("/etc/selinux", name, "contexts/files/file_contexts"))
+	contexts, err := ReadIfExists(h, filepath.Join("/etc/selinux", name, "contexts/files/file_contexts"))
 	return strings.Contains(contexts, runtimePrograms), err
 }
 
@@ -77,14 +77,14 @@ func (p PolicyModule) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	// The kernel need not load the policy again: it does not know file contexts.
-	return runToEnd(ctx, h, "semodule", "--noreload", "--install", PolicyModulePath)
+	return RunToEnd(ctx, h, "semodule", "--noreload", "--install", PolicyModulePath)
 }
 
 // RemovePolicyModule undoes PolicyModule.
 func RemovePolicyModule(ctx context.Context, h *host.Host) error {
 	installed, err := PolicyModule{}.installed(h)
 	if installed {
-		err = runToEnd(ctx, h, "semodule", "--noreload", "--remove", "muster")
+		err = RunToEnd(ctx, h, "semodule", "--noreload", "--remove", "muster")
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func RemovePolicyModule(ctx context.Context, h *host.Host) error {
 // them. It repairs what was there before: the agent labels what steps write; see Relabel.
 type Labels struct{ Dirs []string }
 
-var _ = declare[Labels]("labels", stays)
+var _ = Declare[Labels]("labels", Stays)
 
 func (l Labels) String() string { return "SELinux labels in " + strings.Join(l.Dirs, ", ") }
 
@@ -132,7 +132,7 @@ func Relabel(h *host.Host, s Step) func(context.Context) error {
 		names = append(names, t.Name)
 	}
 	return func(ctx context.Context) error {
-		if names = slices.DeleteFunc(names, func(name string) bool { return !mayExist(h, name) }); len(names) == 0 {
+		if names = slices.DeleteFunc(names, func(name string) bool { return !MayExist(h, name) }); len(names) == 0 {
 			return nil
 		}
 		_, err := restorecon(ctx, h, names)

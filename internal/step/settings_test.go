@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -28,7 +28,7 @@ func TestSysctlsRestore(t *testing.T) {
 		{map[string]string{"vm.swappiness": "20"}, "20"},
 		{nil, "60"},
 	} {
-		if err := (step.Sysctls{Values: c.values}).Do(t.Context(), w.Host); err != nil {
+		if err := (hoststep.Sysctls{Values: c.values}).Do(t.Context(), w.Host); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.TrimSpace(w.Read(file)); got != c.want {
@@ -43,11 +43,11 @@ func TestSysctlsRestoreCounterpart(t *testing.T) {
 	w := steptest.New(t)
 	w.Write(limit, 0o644, "0\n")
 	w.Write(ratio, 0o644, "30\n")
-	if err := (step.Sysctls{Values: map[string]string{"vm.dirty_bytes": "100000"}}).Do(t.Context(), w.Host); err != nil {
+	if err := (hoststep.Sysctls{Values: map[string]string{"vm.dirty_bytes": "100000"}}).Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
 	}
 	w.Write(ratio, 0o644, "0\n")
-	if err := (step.Sysctls{}).Do(t.Context(), w.Host); err != nil {
+	if err := (hoststep.Sysctls{}).Do(t.Context(), w.Host); err != nil {
 		t.Fatal(err)
 	}
 	if got := w.Read(limit) + " " + w.Read(ratio); got != "100000 30" {
@@ -74,7 +74,7 @@ E1222 16:35:16.746871   12705 run.go:72] "command failed" err="%"`
 			}
 			return "", errors.New(c.prints)
 		}
-		s := step.Accepted{Name: "kubelet", Argv: []string{kubeletProgram}, Ends: c.ends}
+		s := hoststep.Accepted{Name: "kubelet", Argv: []string{kubeletProgram}, Ends: c.ends}
 		err := s.Do(t.Context(), w.Host)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)

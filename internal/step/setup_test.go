@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -25,8 +26,10 @@ func setupSamples() []sample {
 			silence: loop("/etc/a"),
 		},
 		{
-			kind:    "containerd-accepted",
-			make:    func(world) step.Step { return step.ContainerdAccepted{Program: "/containerd", Config: "version = 3"} },
+			kind: "containerd-accepted",
+			make: func(world) step.Step {
+				return hoststep.ContainerdAccepted{Program: "/containerd", Config: "version = 3"}
+			},
 			silence: loop("/var/lib/muster/accepted"),
 		},
 		{

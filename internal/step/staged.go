@@ -18,7 +18,7 @@ import (
 // image can only be imported once containerd runs.
 type Staged struct{ Blob Blob }
 
-var _ = declare[Staged]("staged", stays)
+var _ = Declare[Staged]("staged", Stays)
 
 // StagedDir has the staged blobs, under their names in the bundle.
 const StagedDir = "/var/lib/muster/blobs"
@@ -30,7 +30,7 @@ func (s Staged) String() string {
 }
 
 // Touches returns the file.
-func (s Staged) Touches() []Touch { return paths(s.Blob.stagedPath()) }
+func (s Staged) Touches() []Touch { return TouchPaths(s.Blob.stagedPath()) }
 
 // Blobs returns the blob.
 func (s Staged) Blobs() []Blob { return []Blob{s.Blob} }

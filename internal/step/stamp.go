@@ -3,6 +3,7 @@
 package step
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	stampDir = "/run/muster/units/"
+	StampDir = "/run/muster/units/"
 	// restartStamp matches no inputs.
 	restartStamp = "to be restarted"
 )
@@ -42,15 +43,15 @@ func inputSum(h *host.Host, file string) (string, error) {
 		return contentSum(h, file)
 	}
 	data, err := os.ReadFile(h.Path(file))
-	sum := sha256.Sum256(firstOf(data))
+	sum := sha256.Sum256(FirstCertificate(data))
 	return hex.EncodeToString(sum[:]), err
 }
 
-// mustRestart makes the next step.Unit of each service restart it although its inputs are the same. If it is called in the task of
+// MustRestart makes the next step.Unit of each service restart it although its inputs are the same. If it is called in the task of
 // that Unit, a step there has to touch the stamp or an input, or the restart takes no slot of its lane.
-func mustRestart(h *host.Host, units ...string) error {
+func MustRestart(h *host.Host, units ...string) error {
 	for _, unit := range units {
-		if err := h.WriteFile(stampDir+unit, 0o644, "", strings.NewReader(restartStamp)); err != nil {
+		if err := h.WriteFile(StampDir+unit, 0o644, "", strings.NewReader(restartStamp)); err != nil {
 			return err
 		}
 	}
@@ -60,7 +61,7 @@ func mustRestart(h *host.Host, units ...string) error {
 // StartTime returns when a service was started, by Unit or else by the boot. A later start that
 // changed none of its inputs does not count.
 func StartTime(h *host.Host, unit string) (time.Time, error) {
-	info, err := os.Stat(h.Path(stampDir + unit))
+	info, err := os.Stat(h.Path(StampDir + unit))
 	if errors.Is(err, fs.ErrNotExist) {
 		return bootTime(h)
 	}
@@ -77,7 +78,7 @@ func NoteEdits(h *host.Host, s Step, later List) error {
 	if len(s.Touches()) == 0 {
 		return nil
 	}
-	stamps, err := os.ReadDir(h.Path(stampDir))
+	stamps, err := os.ReadDir(h.Path(StampDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // without a stamp, any write since the boot counts
 	}
@@ -91,12 +92,12 @@ func NoteEdits(h *host.Host, s Step, later List) error {
 		if strings.HasPrefix(unit, ".") || undoes && !later.reverts(unit) { // see host.Temporary
 			continue
 		}
-		stamp, _ := os.ReadFile(h.Path(stampDir + unit)) // Unit.Done reports the error
+		stamp, _ := os.ReadFile(h.Path(StampDir + unit)) // Unit.Done reports the error
 		if overwritesEdit(h, s, string(stamp)) {
 			units = append(units, unit)
 		}
 	}
-	return mustRestart(h, units...)
+	return MustRestart(h, units...)
 }
 
 // overwritesEdit reports whether s touches an input of a stamp that has another hash now.
@@ -127,4 +128,19 @@ func (l List) reverts(unit string) bool {
 		r, is := s.(Revert)
 		return is && r.Target.Kind == TargetUnit && slices.Contains(strings.Fields(r.Target.Name), unit)
 	})
+}
+
+// FirstCertificate returns a file of certificates up to the second one. Of any other file it returns
+// everything.
+func FirstCertificate(data []byte) []byte {
+	begin := []byte("-----BEGIN CERTIFICATE-----")
+	first := bytes.Index(data, begin)
+	if first < 0 {
+		return data
+	}
+	next := bytes.Index(data[first+len(begin):], begin)
+	if next < 0 {
+		return data
+	}
+	return data[:first+len(begin)+next]
 }

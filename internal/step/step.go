@@ -33,34 +33,13 @@ type Condition interface {
 	Within() time.Duration
 }
 
-// condition is embedded in each Condition.
-type condition struct{}
+// Waits is embedded in each Condition.
+type Waits struct{}
 
-func (condition) Touches() []Touch { return nil }
+func (Waits) Touches() []Touch { return nil }
 
-func (condition) Do(context.Context, *host.Host) error {
+func (Waits) Do(context.Context, *host.Host) error {
 	return errors.New("a condition cannot be executed")
-}
-
-// Dependent is a condition that knows what it depends on.
-type Dependent interface {
-	Condition
-	// Depends names that, from the bottom up, and returns the unit whose log is the evidence if all of it works.
-	Depends(on Dependencies) (unit string)
-}
-
-// Dependencies are what package diagnose can examine. Later releases may add methods.
-type Dependencies interface {
-	Unit(name string)
-	API(as host.Credentials)
-	Version(of Condition)
-	Node(NodeReady)
-	Workloads(Settled)
-	Pods(Rollout)
-	Object(ObjectReady)
-	Webhook(Admitted)
-	DNS(Resolves) (proxy string) // the unit of the service proxy
-	Services() (proxy string)
 }
 
 // NodeCondition is a condition whose delay the Events of nodes may explain.
@@ -108,14 +87,14 @@ type Keeper interface {
 // does not end with its context, and the agent completes it after it has lost the operator.
 type Handover interface {
 	Step
-	handsOver()
+	HandsOver()
 }
 
 // Dated is a step that reads the host's clock to decide what is due, or to date what it creates. The agent does not
 // run it after the clock was set.
 type Dated interface {
 	Step
-	readsClock()
+	ReadsClock()
 }
 
 // Confidential is a step whose String may have a secret of the operator's.
@@ -164,7 +143,7 @@ type Touch struct {
 	Inherited bool `json:"Inherited,omitempty"`
 }
 
-func paths(names ...string) []Touch {
+func TouchPaths(names ...string) []Touch {
 	touches := make([]Touch, len(names))
 	for i, n := range names {
 		touches[i] = Touch{Kind: TouchPath, Name: n}

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -236,7 +236,7 @@ func touched(s step.Step, path string) bool {
 		case step.TouchUnit:
 			name = "/etc/systemd/system/multi-user.target.wants/" + t.Name
 		case step.TouchMoved:
-			return path == t.Name || path == step.AsidePath(t.Name) || strings.HasPrefix(path, step.AsidePath(t.Name)+"/")
+			return path == t.Name || path == hoststep.AsidePath(t.Name) || strings.HasPrefix(path, hoststep.AsidePath(t.Name)+"/")
 		case step.TouchPath, step.TouchUser:
 		}
 		return name == path || strings.HasPrefix(name, path+"/") || t.Whole && strings.HasPrefix(path, name+"/")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -36,7 +37,7 @@ func strayPodsSample() sample {
 			w.Exec.Programs["/opt/muster/bin/ctr"] = func(_ context.Context, _ io.Reader, argv []string) (string, error) {
 				return "", os.Remove(w.Host.Path("/run/netns/" + argv[len(argv)-1]))
 			}
-			return step.NoStrayPods{Timeout: time.Minute}
+			return hoststep.NoStrayPods{Timeout: time.Minute}
 		},
 		corrupt: map[string]func(world){"another subnet": stray},
 		silence: loop(templates.FlannelSubnetEnv),
@@ -52,7 +53,7 @@ func TestStrayPods(t *testing.T) {
 		attach(w, name, address, true)
 	}
 	attach(w, "before-the-boot", "10.244.1.8/24", false)
-	if got, err := step.StrayPods(w.Host); err != nil || fmt.Sprint(got) != "[web/a (10.244.1.7) web/b (fd00:0:0:1::7)]" {
+	if got, err := hoststep.StrayPods(w.Host); err != nil || fmt.Sprint(got) != "[web/a (10.244.1.7) web/b (fd00:0:0:1::7)]" {
 		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -24,19 +24,19 @@ type Sysctl struct {
 	Optional bool   `json:"Optional"` // the kernel may lack the key
 }
 
-var _ = declare[Sysctl]("sysctl", inverted)
+var _ = Declare[Sysctl]("sysctl", Inverted)
 
-func (s Sysctl) changes(ctx context.Context, h *host.Host) ([]change, error) {
+func (s Sysctl) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
 	s.Value = strings.Join(strings.Fields(s.Value), " ")
 	if done, err := s.Done(ctx, h); done || err != nil {
 		return nil, err
 	}
-	back, err := currentSysctl(h, s.Key)
-	return []change{{Target{TargetSysctl, s.Key}, back, s, back.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
+	back, err := CurrentSysctl(h, s.Key)
+	return []Change{{Target{TargetSysctl, s.Key}, back, s, back.Key + " = " + back.Value + "\n", s.Key + " = " + s.Value + "\n"}}, err
 }
 
-// currentSysctl returns the step that restores the present state of a parameter, which may be one for its counterpart.
-func currentSysctl(h *host.Host, key string) (Sysctl, error) {
+// CurrentSysctl returns the step that restores the present state of a parameter, which may be one for its counterpart.
+func CurrentSysctl(h *host.Host, key string) (Sysctl, error) {
 	read := func(key string) (Sysctl, error) {
 		text, err := os.ReadFile(h.Path(SysctlPath(key)))
 		return Sysctl{Key: key, Value: strings.Join(strings.Fields(string(text)), " "), Optional: true}, err
@@ -81,7 +81,7 @@ func (s Sysctl) Do(_ context.Context, h *host.Host) error {
 // must contain that word. Without a Probe, modprobe is asked.
 type Module struct{ Name, Probe string }
 
-var _ = declare[Module]("module", stays)
+var _ = Declare[Module]("module", Stays)
 
 func (m Module) key() string { return m.Name }
 
@@ -93,7 +93,7 @@ func (m Module) Touches() []Touch { return nil }
 // Done checks the probe, which works for built-in features too.
 func (m Module) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if m.Probe == "" {
-		if loaded, err := exists(h, "/sys/module/"+strings.ReplaceAll(m.Name, "-", "_")); loaded || err != nil {
+		if loaded, err := Exists(h, "/sys/module/"+strings.ReplaceAll(m.Name, "-", "_")); loaded || err != nil {
 			return loaded, err
 		}
 		commands, missing := h.Exec.Run(ctx, nil, "modprobe", "--dry-run", "--verbose", m.Name) // Do reports why it fails
@@ -131,4 +131,10 @@ func bootTime(h *host.Host) (time.Time, error) {
 		}
 	}
 	return time.Time{}, errors.New("/proc/stat: no btime")
+}
+
+// BootID returns the ID that the kernel has chosen for this boot.
+func BootID(h *host.Host) (string, error) {
+	id, err := os.ReadFile(h.Path("/proc/sys/kernel/random/boot_id"))
+	return strings.TrimSpace(string(id)), err
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -18,7 +18,7 @@ import (
 // it when the file was another.
 func taintsSample() sample {
 	others := map[string]any{"key": "node.kubernetes.io/not-ready", "effect": "NoExecute", "timeAdded": "2026-11-20T12:00:00Z"}
-	gpu := step.Taint{Key: "gpu", Value: "yes", Effect: "NoSchedule"}
+	gpu := apistep.Taint{Key: "gpu", Value: "yes", Effect: "NoSchedule"}
 	set := func(list ...any) func(world) { return func(w world) { w.API.Set(nodePath, list, "spec", "taints") } }
 	return sample{
 		kind: "taints",
@@ -34,7 +34,7 @@ func taintsSample() sample {
 					panic(err)
 				}
 			}
-			return step.Taints{Node: "w-1", Taints: []step.Taint{gpu}}
+			return apistep.Taints{Node: "w-1", Taints: []apistep.Taint{gpu}}
 		},
 		corrupt: map[string]func(world){
 			"gone":          set(others),

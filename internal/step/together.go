@@ -21,10 +21,10 @@ type Together struct {
 	Units []Unit `json:"Units"` // at least one
 }
 
-var _ = declare[Together]("together", inverted)
+var _ = Declare[Together]("together", Inverted)
 
-func (t Together) changes(context.Context, *host.Host) ([]change, error) {
-	return []change{{Target: Target{TargetUnit, strings.Join(t.UnitNames(), " and ")}, back: t}}, nil
+func (t Together) Changes(context.Context, *host.Host) ([]Change, error) {
+	return []Change{{Target: Target{TargetUnit, strings.Join(t.UnitNames(), " and ")}, back: t}}, nil
 }
 
 func (t Together) UnitNames() []string {
@@ -76,7 +76,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 		if !state.Active || !state.Enabled {
-			return startEach(ctx, h, t.Units)
+			return StartEach(ctx, h, t.Units)
 		}
 		stamp, err := u.stamp(h)
 		if err != nil {
@@ -84,7 +84,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 		}
 		names, stamps = append(names, u.Name), append(stamps, stamp)
 	}
-	if err := mustRestart(h, names...); err != nil { // see Unit.Do
+	if err := MustRestart(h, names...); err != nil { // see Unit.Do
 		return err
 	}
 	slices.Reverse(names) // the one that stops first is named first, as systemctl sends one request for each
@@ -95,14 +95,14 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 		return err
 	}
 	for i, u := range t.Units {
-		if err := h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(stamps[i])); err != nil {
+		if err := h.WriteFile(StampDir+u.Name, 0o644, "", strings.NewReader(stamps[i])); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func startEach(ctx context.Context, h *host.Host, units []Unit) error {
+func StartEach(ctx context.Context, h *host.Host, units []Unit) error {
 	for _, u := range units {
 		if err := u.Do(ctx, h); err != nil {
 			return fmt.Errorf("%s: %w", u.Name, err)

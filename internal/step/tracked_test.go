@@ -18,14 +18,16 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
 
 // listed returns an object of the inventory's manifests, and has the API know its kind.
-func listed(w world, apiVersion, kind, name string) step.Manifest {
+func listed(w world, apiVersion, kind, name string) manifeststep.Manifest {
 	w.API.Put(kube.Group(apiVersion), fmt.Sprintf(`{"resources": [{"name": "%ss", "kind": %q, "namespaced": true}]}`, strings.ToLower(kind), kind))
-	return step.Manifest{APIVersion: apiVersion, Kind: kind, Name: name, File: "app.yaml", YAML: "metadata: {name: " + name + "}"}
+	return manifeststep.Manifest{APIVersion: apiVersion, Kind: kind, Name: name, File: "app.yaml", YAML: "metadata: {name: " + name + "}"}
 }
 
 func addRevision(w world, number int, status, labels string) {
@@ -33,7 +35,7 @@ func addRevision(w world, number int, status, labels string) {
 }
 
 // withHelm returns a chart on a host whose helm stores revisions, and prints a manifest for other commands.
-func withHelm(w world, manifest string) step.Chart {
+func withHelm(w world, manifest string) manifeststep.Chart {
 	w.Exec.Programs["env"] = func(_ context.Context, _ io.Reader, argv []string) (string, error) {
 		if m := regexp.MustCompile(`checksum=(\w+),muster-revision=(\d+)`).FindStringSubmatch(strings.Join(argv, " ")); m != nil {
 			next := 1
@@ -47,7 +49,7 @@ func withHelm(w world, manifest string) step.Chart {
 		}
 		return manifest, nil
 	}
-	return step.Chart{As: host.Credentials{Server: "https://127.0.0.1:6443", CA: "/ca.crt"}, Namespace: "default", Name: "web", Archive: []byte("chart")}
+	return manifeststep.Chart{As: host.Credentials{Server: "https://127.0.0.1:6443", CA: "/ca.crt"}, Namespace: "default", Name: "web", Archive: []byte("chart")}
 }
 
 func manifestSamples() []sample {
@@ -65,7 +67,7 @@ func manifestSamples() []sample {
 			kind: "manifests-accepted", silence: silent,
 			make: func(w world) step.Step {
 				w.API.Webhook = &host.StatusError{Code: http.StatusUnprocessableEntity}
-				return step.ManifestsAccepted{Objects: []step.Manifest{listed(w, "v1", "Service", "web")}}
+				return manifeststep.ManifestsAccepted{Objects: []manifeststep.Manifest{listed(w, "v1", "Service", "web")}}
 			},
 			resolve: func(w world) { w.API.Webhook = &host.StatusError{Code: http.StatusNotFound} }, // its namespace
 		},
@@ -79,7 +81,7 @@ func manifestSamples() []sample {
 				w.Write("/run/containerd/a/etc/resolv.conf", 0o644, "nameserver 192.0.2.1")
 				w.Write("/run/containerd/a/etc/coredns/Corefile", 0o644, "forward . /etc/resolv.conf")
 				execute(w, step.Link{Path: "/proc/7/root", Target: "../../run/containerd/a"})
-				return step.CurrentNameServers{}
+				return hoststep.CurrentNameServers{}
 			},
 			resolve: func(w world) { w.Write("/run/containerd/a/etc/resolv.conf", 0o644, "nameserver 192.0.2.2") },
 		},
@@ -88,23 +90,26 @@ func manifestSamples() []sample {
 			make: func(w world) step.Step {
 				m := listed(w, "apps/v1", "Deployment", "web")
 				execute(w, m)
-				return step.ManifestsReady{File: m.File, Objects: []step.Manifest{m}, Timeout: time.Minute}
+				return manifeststep.ManifestsReady{File: m.File, Objects: []manifeststep.Manifest{m}, Timeout: time.Minute}
 			},
 		},
 		{
 			kind: "privileged-namespace", silence: silent,
 			make: func(w world) step.Step {
 				w.API.Add("/api/v1/namespaces/storage", "metadata: {name: storage}")
-				return step.PrivilegedNamespace{Name: "storage"}
+				return manifeststep.PrivilegedNamespace{Name: "storage"}
 			},
 		},
 		{
 			kind: "workloads-admitted", silence: silent,
-			make: func(world) step.Step { return step.WorkloadsAdmitted{Once: true} },
+			make: func(world) step.Step { return manifeststep.WorkloadsAdmitted{Once: true} },
 		},
 		{
 			kind: "manifests-pruned", silence: silent,
-			make: func(w world) step.Step { execute(w, listed(w, "v1", "Service", "web")); return step.ManifestsPruned{} },
+			make: func(w world) step.Step {
+				execute(w, listed(w, "v1", "Service", "web"))
+				return manifeststep.ManifestsPruned{}
+			},
 		},
 	}
 }
@@ -118,7 +123,7 @@ func TestPruningDeletesOnlyWhatItMay(t *testing.T) {
 	w.API.Set("/api/v1/namespaces/default/services/synced", "{}", "metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration")
 	execute(w, listed(w, "v1", "PersistentVolumeClaim", "data"))
 	execute(w, listed(w, "example.org/v1beta1", "Widget", "promoted"))
-	execute(w, step.ManifestsPruned{Objects: []step.Manifest{listed(w, "example.org/v1", "Widget", "promoted")}})
+	execute(w, manifeststep.ManifestsPruned{Objects: []manifeststep.Manifest{listed(w, "example.org/v1", "Widget", "promoted")}})
 	var left []string
 	for _, object := range w.API.Paths() {
 		left = append(left, path.Base(object))
@@ -137,7 +142,7 @@ func TestReleaseKeepsItsData(t *testing.T) {
 		if err := chart.Do(t.Context(), w.Host); (err == nil) != removes {
 			t.Errorf("%s: an upgrade without the claim: %v", annotation, err)
 		}
-		err := step.ManifestsPruned{As: chart.As}.Do(t.Context(), w.Host)
+		err := manifeststep.ManifestsPruned{As: chart.As}.Do(t.Context(), w.Host)
 		if calls := strings.Join(w.Exec.Calls(), "\n"); (err == nil) != removes || strings.Contains(calls, "helm uninstall") != removes {
 			t.Errorf("%s: %v\n%s", annotation, err, calls)
 		}
@@ -156,7 +161,7 @@ func TestWorkloadsAreWaitedFor(t *testing.T) {
 			m := listed(w, c.apiVersion, c.kind, "web")
 			m.YAML += "\n" + c.fields
 			execute(w, m)
-			if err := (step.ManifestsReady{Objects: []step.Manifest{m}, Timeout: time.Second}).Do(t.Context(), w.Host); !strings.Contains(fmt.Sprint(err), c.want) {
+			if err := (manifeststep.ManifestsReady{Objects: []manifeststep.Manifest{m}, Timeout: time.Second}).Do(t.Context(), w.Host); !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%s: %v", c.fields, err)
 			}
 		})
@@ -169,7 +174,7 @@ func TestExpiredJobDoesNotRunAgain(t *testing.T) {
 	job.YAML += "\nspec: {ttlSecondsAfterFinished: 0}"
 	execute(w, job)
 	execute(w, step.NoObject{Path: kube.In(kube.Jobs, "default"), Name: job.Name})
-	execute(w, step.ManifestsReady{Objects: []step.Manifest{job}, Timeout: time.Minute})
+	execute(w, manifeststep.ManifestsReady{Objects: []manifeststep.Manifest{job}, Timeout: time.Minute})
 	done(t, w, job, true)
 	job.YAML += "\n# next version"
 	done(t, w, job, false)

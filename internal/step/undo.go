@@ -68,7 +68,7 @@ func (undo) Done(_ context.Context, h *host.Host) (bool, error) {
 // StopUnits stops and disables the units that muster has started.
 type StopUnits struct{ undo }
 
-var _ = declare[StopUnits]("reset-units", ReasonMembers)
+var _ = Declare[StopUnits]("reset-units", ReasonMembers)
 
 func (StopUnits) Reset(ctx context.Context, by Resetter) error { return by.StopUnits(ctx) }
 
@@ -82,7 +82,7 @@ type EndProcesses struct {
 	Groups []string // below /sys/fs/cgroup
 }
 
-var _ = declare[EndProcesses]("reset-processes", ReasonMembers)
+var _ = Declare[EndProcesses]("reset-processes", ReasonMembers)
 
 func (e EndProcesses) Reset(ctx context.Context, by Resetter) error {
 	return by.EndProcesses(ctx, e.Groups)
@@ -99,7 +99,7 @@ type CleanUp struct {
 	For []string `json:",omitempty"`
 }
 
-var _ = declare[CleanUp]("reset-command", ReasonMembers)
+var _ = Declare[CleanUp]("reset-command", ReasonMembers)
 
 func (c CleanUp) Reset(ctx context.Context, by Resetter) error { return by.CleanUp(ctx, c) }
 
@@ -111,7 +111,7 @@ type Unmount struct {
 	Below []string // the beginnings of mount points; a * stands for one directory
 }
 
-var _ = declare[Unmount]("reset-mounts", ReasonMembers)
+var _ = Declare[Unmount]("reset-mounts", ReasonMembers)
 
 func (u Unmount) Reset(ctx context.Context, by Resetter) error { return by.Unmount(ctx, u.Below) }
 
@@ -126,7 +126,7 @@ type RemoveNetwork struct {
 	Subnets string
 }
 
-var _ = declare[RemoveNetwork]("reset-network", ReasonMembers)
+var _ = Declare[RemoveNetwork]("reset-network", ReasonMembers)
 
 func (r RemoveNetwork) Reset(ctx context.Context, by Resetter) error { return by.RemoveNetwork(ctx, r) }
 
@@ -136,7 +136,7 @@ func (RemoveNetwork) String() string { return "remove pod network" }
 // policy.
 type RestoreProtections struct{ undo }
 
-var _ = declare[RestoreProtections]("reset-protections", ReasonMembers)
+var _ = Declare[RestoreProtections]("reset-protections", ReasonMembers)
 
 func (RestoreProtections) Reset(ctx context.Context, by Resetter) error {
 	return by.RestoreProtections(ctx)
@@ -152,7 +152,7 @@ type ReplayJournal struct {
 	Install bool
 }
 
-var _ = declare[ReplayJournal]("reset-journal", ReasonMembers)
+var _ = Declare[ReplayJournal]("reset-journal", ReasonMembers)
 
 func (r ReplayJournal) Reset(ctx context.Context, by Resetter) error {
 	return by.ReplayJournal(ctx, r.Install)
@@ -168,7 +168,7 @@ func (r ReplayJournal) String() string {
 // StartFormerUnits starts the units that ran before the install.
 type StartFormerUnits struct{ undo }
 
-var _ = declare[StartFormerUnits]("reset-former-units", ReasonMembers)
+var _ = Declare[StartFormerUnits]("reset-former-units", ReasonMembers)
 
 func (StartFormerUnits) Reset(ctx context.Context, by Resetter) error {
 	return by.StartFormerUnits(ctx)
@@ -179,7 +179,7 @@ func (StartFormerUnits) String() string { return "start what ran before" }
 // Compare reports how the host differs from its state before the install.
 type Compare struct{ undo }
 
-var _ = declare[Compare]("reset-compare", ReasonMembers)
+var _ = Declare[Compare]("reset-compare", ReasonMembers)
 
 func (Compare) Reset(ctx context.Context, by Resetter) error { return by.Compare(ctx) }
 
@@ -188,7 +188,7 @@ func (Compare) String() string { return "compare with the host before" }
 // RemoveMuster removes the journal and muster's other files.
 type RemoveMuster struct{ undo }
 
-var _ = declare[RemoveMuster]("reset-muster", ReasonMembers, Unrecorded)
+var _ = Declare[RemoveMuster]("reset-muster", ReasonMembers, Unrecorded)
 
 func (r RemoveMuster) Reset(ctx context.Context, by Resetter) error {
 	return by.RemoveMuster(ctx, r.OwnDirs())

@@ -31,22 +31,22 @@ type Unit struct {
 	Leaves []string `json:"Leaves,omitempty"`
 }
 
-var _ = declare[Unit]("unit", inverted)
+var _ = Declare[Unit]("unit", Inverted)
 
 func (u Unit) UnitNames() []string { return []string{u.Name} }
 
-func (u Unit) changes(context.Context, *host.Host) ([]change, error) {
-	return []change{{Target: Target{TargetUnit, u.Name}, back: u}}, nil
+func (u Unit) Changes(context.Context, *host.Host) ([]Change, error) {
+	return []Change{{Target: Target{TargetUnit, u.Name}, back: u}}, nil
 }
 
-const unitDir = "/etc/systemd/system/"
+const UnitDir = "/etc/systemd/system/"
 
 func (u Unit) String() string { return "unit " + u.Name }
 
 // Touches returns the unit and the files that the service creates.
 func (u Unit) Touches() []Touch {
 	// This link enables the unit.
-	touches := []Touch{{Kind: TouchUnit, Name: u.Name}, {Kind: TouchPath, Name: unitDir + "multi-user.target.wants/" + u.Name}}
+	touches := []Touch{{Kind: TouchUnit, Name: u.Name}, {Kind: TouchPath, Name: UnitDir + "multi-user.target.wants/" + u.Name}}
 	for _, path := range u.Leaves {
 		touches = append(touches, Touch{Kind: TouchPath, Name: path, Whole: true})
 	}
@@ -67,7 +67,7 @@ func (u Unit) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	got, err := os.ReadFile(h.Path(stampDir + u.Name))
+	got, err := os.ReadFile(h.Path(StampDir + u.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return u.startedAfterInputs(ctx, h)
 	}
@@ -90,7 +90,7 @@ func (u Unit) Restarts(ctx context.Context, h *host.Host, planned []Touch) (bool
 
 func (u Unit) affectedBy(touches []Touch) bool {
 	return slices.ContainsFunc(touches, func(t Touch) bool {
-		return t.Kind == TouchPath && (slices.Contains(u.inputs(), t.Name) || t.Name == stampDir+u.Name)
+		return t.Kind == TouchPath && (slices.Contains(u.inputs(), t.Name) || t.Name == StampDir+u.Name)
 	})
 }
 
@@ -125,21 +125,21 @@ func (u Unit) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return fmt.Errorf("hash inputs: %w", err)
 	}
-	if err := mustRestart(h, u.Name); err != nil {
+	if err := MustRestart(h, u.Name); err != nil {
 		return err
 	}
 	if err := h.Units.Restart(ctx, u.Name); err != nil {
 		return err
 	}
-	return h.WriteFile(stampDir+u.Name, 0o644, "", strings.NewReader(want))
+	return h.WriteFile(StampDir+u.Name, 0o644, "", strings.NewReader(want))
 }
 
 // Explain returns the unit's state and its last log lines.
-func (u Unit) Explain(ctx context.Context, h *host.Host) []string { return explainUnit(ctx, h, u.Name) }
+func (u Unit) Explain(ctx context.Context, h *host.Host) []string { return ExplainUnit(ctx, h, u.Name) }
 
-func (u Unit) inputs() []string { return append([]string{unitDir + u.Name}, u.Inputs...) }
+func (u Unit) inputs() []string { return append([]string{UnitDir + u.Name}, u.Inputs...) }
 
-func explainUnit(ctx context.Context, h *host.Host, name string) []string {
+func ExplainUnit(ctx context.Context, h *host.Host, name string) []string {
 	var lines []string
 	if state, err := h.Units.State(ctx, name); err == nil {
 		lines = append(lines, fmt.Sprintf("%s: enabled=%t active=%t sub=%s", name, state.Enabled, state.Active, state.Sub))

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -19,7 +19,7 @@ func TestUserGetsItsMissingGroup(t *testing.T) {
 	w := steptest.New(t)
 	w.Users.Add("etcd")
 	w.Write("/etc/group", 0o644, "root:x:0:\nformer-etcd:x:900:\n")
-	user := step.User{Name: "etcd"}
+	user := hoststep.User{Name: "etcd"}
 	if done, err := user.Done(t.Context(), w.Host); done || err != nil {
 		t.Fatalf("without the group: %v, %v", done, err)
 	}
@@ -45,8 +45,8 @@ func TestUserGetsItsMissingGroup(t *testing.T) {
 
 func TestInterruptionDoesNotKillChangesOfUsers(t *testing.T) {
 	for program, run := range map[string]func(context.Context, *host.Host) error{
-		"useradd": step.User{Name: "etcd"}.Do,
-		"userdel": func(ctx context.Context, h *host.Host) error { return step.RemoveUser(ctx, h, "etcd") },
+		"useradd": hoststep.User{Name: "etcd"}.Do,
+		"userdel": func(ctx context.Context, h *host.Host) error { return hoststep.RemoveUser(ctx, h, "etcd") },
 	} {
 		w := steptest.New(t)
 		ctx, interrupt := context.WithCancel(t.Context())

@@ -19,14 +19,14 @@ import (
 // writtenDir has a file for each one that a step has written, with its checksum of that time.
 const writtenDir = "/var/lib/muster/written"
 
-func writtenPath(name string) string { return path.Join(writtenDir, checksum("%s", name)[:32]) }
+func writtenPath(name string) string { return path.Join(writtenDir, Checksum("%s", name)[:32]) }
 
 // NoteWritten is called after a step was executed, so that KeepEdits can tell its files from those of others.
 // Errors are ignored: the step may be what frees a full disk, and a missing note causes a needless copy at worst.
 func NoteWritten(h *host.Host, s Step) {
 	for _, t := range s.Touches() {
 		if t.Kind == TouchPath && !t.Whole {
-			noteWritten(h, t.Name)
+			NoteFileWritten(h, t.Name)
 		}
 	}
 }
@@ -37,13 +37,13 @@ func NoteDone(h *host.Host, s Step) {
 		if reformatted(f.Path) {
 			f.Data = canonicalTOML(f.Data)
 		}
-		if checksum("%s", f.Data) != writtenSum(h, f.Path) && mayExist(h, JournalPath) {
-			noteWritten(h, f.Path)
+		if Checksum("%s", f.Data) != writtenSum(h, f.Path) && MayExist(h, JournalPath) {
+			NoteFileWritten(h, f.Path)
 		}
 	}
 }
 
-func noteWritten(h *host.Host, name string) {
+func NoteFileWritten(h *host.Host, name string) {
 	note := h.Path(writtenPath(name))
 	_ = os.Remove(note + linkSuffix)
 	if !isFile(h.Path(name)) {
@@ -68,7 +68,7 @@ func isLink(h *host.Host, name string) bool {
 
 // writtenSum returns the contentSum that a file had when a step wrote it; "" if that is not known.
 func writtenSum(h *host.Host, name string) string {
-	sum, _ := readIfExists(h, writtenPath(name))
+	sum, _ := ReadIfExists(h, writtenPath(name))
 	return sum
 }
 
@@ -78,7 +78,7 @@ func contentSum(h *host.Host, name string) (string, error) {
 		return h.Sum(name)
 	}
 	text, err := os.ReadFile(h.Path(name))
-	return checksum("%s", canonicalTOML(string(text))), err
+	return Checksum("%s", canonicalTOML(string(text))), err
 }
 
 // reformatted reports whether other programs write a file again with the same values. NVIDIA's toolkit
@@ -87,7 +87,7 @@ func reformatted(name string) bool { return name == templates.ContainerdConfigPa
 
 // canonicalTOML returns a document with sorted keys and without comments, or an invalid one as it is.
 func canonicalTOML(text string) string {
-	var values fields
+	var values Fields
 	if toml.Unmarshal([]byte(text), &values) != nil {
 		return text
 	}
@@ -124,7 +124,7 @@ func isEdited(h *host.Host, name string) bool {
 
 // lastExecuted returns when the journal has last recorded the end of a step; zero if it has not.
 func lastExecuted(h *host.Host, s Step) (last time.Time) {
-	journal, _ := readIfExists(h, JournalPath) // the agent has read it before any step
+	journal, _ := ReadIfExists(h, JournalPath) // the agent has read it before any step
 	id := IDOf(s)
 	quoted, _ := json.Marshal(id.Key) // which cannot fail
 	for line := range strings.Lines(journal) {
@@ -151,7 +151,7 @@ func Edited(h *host.Host, name string) bool {
 	}
 	file := writtenSum(h, name) != ""
 	switch {
-	case !file && !mayExist(h, writtenPath(name)+linkSuffix):
+	case !file && !MayExist(h, writtenPath(name)+linkSuffix):
 		return false
 	case strings.Contains(name, "/pki/"):
 		text, _ := os.ReadFile(h.Path(name))

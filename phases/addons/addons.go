@@ -24,6 +24,10 @@ import (
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
@@ -69,10 +73,10 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 			switch s := s.(type) {
 			case step.Pruned:
 				return true
-			case step.WorkloadsAdmitted:
+			case manifeststep.WorkloadsAdmitted:
 				return !j.NewControlPlane
 			case step.Object:
-				return s == step.PodSecurityRecord(s.As)
+				return s == manifeststep.PodSecurityRecord(s.As)
 			}
 			return false
 		})
@@ -84,7 +88,7 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 // Plan first deletes what is switched off: an add-on may need its ports. Each add-on is applied
 // when all hosts that can run its pods are Ready and have the images.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
-	off := step.AddonsOff{As: c.AsAdmin(), On: []string{}, DeleteData: c.DeleteData}
+	off := manifeststep.AddonsOff{As: c.AsAdmin(), On: []string{}, DeleteData: c.DeleteData}
 	for _, a := range c.Addons {
 		off.On = append(off.On, a.Name)
 	}
@@ -162,7 +166,7 @@ func directories(c phases.Cluster) step.List {
 	for _, a := range c.Addons {
 		known, _ := catalogue.Find(a.Name)
 		for _, path := range a.Options[known.Directories] {
-			checks = append(checks, step.Unshared{Path: path, Option: "addons." + a.Name + "." + known.Directories})
+			checks = append(checks, hoststep.Unshared{Path: path, Option: "addons." + a.Name + "." + known.Directories})
 			steps = append(steps, step.Directory{Path: path, Mode: 0o700, Whole: true})
 		}
 	}
@@ -191,8 +195,8 @@ func images(c phases.Cluster, h inventory.Host) (step.List, error) {
 }
 
 // Secrets returns the steps for the certificates of all add-ons.
-func Secrets(c phases.Cluster) ([]step.TLSSecret, error) {
-	var all []step.TLSSecret
+func Secrets(c phases.Cluster) ([]certstep.TLSSecret, error) {
+	var all []certstep.TLSSecret
 	for _, a := range c.Addons {
 		ips, err := serviceIPs(c, a.Name)
 		if err != nil {
@@ -212,11 +216,11 @@ func serviceIPs(c phases.Cluster, addon string) ([]netip.Addr, error) {
 	return c.ServiceIP(known.ServiceIP)
 }
 
-func secrets(c phases.Cluster, addon string, ips []netip.Addr) []step.TLSSecret {
+func secrets(c phases.Cluster, addon string, ips []netip.Addr) []certstep.TLSSecret {
 	known, _ := catalogue.Find(addon)
-	var all []step.TLSSecret
+	var all []certstep.TLSSecret
 	add := func(name string, r pki.Request) {
-		all = append(all, step.TLSSecret{As: c.AsAdmin(), Namespace: "kube-system", Name: name, Request: c.Valid(r), Issuer: c.Issuer(r.CA)})
+		all = append(all, certstep.TLSSecret{As: c.AsAdmin(), Namespace: "kube-system", Name: name, Request: c.Valid(r), Issuer: c.Issuer(r.CA)})
 	}
 	for _, service := range known.Serving {
 		add(service+"-tls", pki.PodServer("kube-system", service, ips...))
@@ -283,9 +287,9 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 	for _, s := range objects {
 		steps = append(steps, s)
 		switch o := s.(type) {
-		case step.TLSSecret:
+		case certstep.TLSSecret:
 			paths = append(paths, o.Collection()+"/"+o.Name)
-		case step.AddonClaim:
+		case manifeststep.AddonClaim:
 			if o.YAML != "" {
 				claim = o.Path()
 				paths = append(paths, claim)
@@ -294,19 +298,19 @@ func managed(c phases.Cluster, addon string, objects step.List) step.List {
 			paths = append(paths, o.Path+"/"+o.Name)
 			switch path.Base(o.Path) {
 			case "deployments":
-				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, Claim: claim, Min: 1, Timeout: timeout})
+				waits = append(waits, apistep.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, Claim: claim, Min: 1, Timeout: timeout})
 			case "daemonsets":
-				waits = append(waits, step.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, DaemonSet: true, Min: 1, Timeout: daemonSetTimeout})
+				waits = append(waits, apistep.Rollout{As: as, Namespace: path.Base(path.Dir(o.Path)), Name: o.Name, DaemonSet: true, Min: 1, Timeout: daemonSetTimeout})
 			case "apiservices":
-				waits = append(waits, step.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Available", Timeout: timeout})
+				waits = append(waits, apistep.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Available", Timeout: timeout})
 			case "customresourcedefinitions": // which the next objects may need
-				steps = append(steps, step.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Established", Timeout: timeout})
+				steps = append(steps, apistep.ObjectReady{As: as, Path: o.Path, Name: o.Name, Condition: "Established", Timeout: timeout})
 			}
 		}
 	}
 	if known, _ := catalogue.Find(addon); known.Probe.Name != "" {
 		probe := step.Object{As: as, Path: known.Probe.Collection, Name: known.Probe.Name, YAML: known.Probe.YAML}
-		waits = append(waits, step.Admitted{Object: probe, Timeout: timeout})
+		waits = append(waits, apistep.Admitted{Object: probe, Timeout: timeout})
 	}
-	return slices.Concat(step.List{step.AddonObjects{As: as, Addon: addon, Objects: paths}}, steps, waits, step.List{step.AddonPruned{As: as, Addon: addon, Objects: paths}})
+	return slices.Concat(step.List{manifeststep.AddonObjects{As: as, Addon: addon, Objects: paths}}, steps, waits, step.List{manifeststep.AddonPruned{As: as, Addon: addon, Objects: paths}})
 }

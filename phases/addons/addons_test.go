@@ -12,6 +12,9 @@ import (
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
@@ -196,7 +199,7 @@ func TestCertManager(t *testing.T) {
 					t.Errorf("%s lacks %s", task.Host, s.File)
 				}
 				order = append(order, path.Base(s.Path)+"/"+s.Name)
-			case step.Admitted:
+			case apistep.Admitted:
 				order = append(order, "admitted")
 			}
 		}
@@ -217,13 +220,13 @@ func TestDataIsChecked(t *testing.T) {
 		var checked []string
 		for _, s := range task.Steps {
 			switch s := s.(type) {
-			case step.Unshared:
+			case hoststep.Unshared:
 				checked = append(checked, s.Path)
 			case step.Directory:
 				if !slices.Contains(checked, s.Path) {
 					t.Errorf("%s: %s is not checked", task.ID(), s)
 				}
-			case step.AddonClaim:
+			case manifeststep.AddonClaim:
 				waits := slices.Contains(task.Needs, plan.Task{Host: task.Host, Phase: task.Phase, Part: "local-path"}.ID())
 				claims = append(claims, fmt.Sprintf("%s %s %s any=%t waits=%t", s.Addon, s.Class, s.Size, s.AnyClass, waits))
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -39,7 +40,7 @@ func volumes(c phases.Cluster, h inventory.Host) step.List {
 // withClaim returns the objects of an add-on with a step.AddonClaim instead of its claim. That is
 // the first step: if it fails, the add-on continues to run as it is.
 func withClaim(c phases.Cluster, a inventory.Addon, objects step.List) (step.List, error) {
-	claim := step.AddonClaim{As: c.AsAdmin(), Addon: a.Name, Size: strings.Join(a.Options["size"], ""), AnyClass: len(a.Options["storageClass"]) == 0}
+	claim := manifeststep.AddonClaim{As: c.AsAdmin(), Addon: a.Name, Size: strings.Join(a.Options["size"], ""), AnyClass: len(a.Options["storageClass"]) == 0}
 	var others step.List
 	for _, s := range objects {
 		if o, _ := s.(step.Object); path.Base(o.Path) == "persistentvolumeclaims" && o.Name == a.Name {

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
@@ -30,11 +31,11 @@ func (p Phase) derived(c phases.Cluster) (plan.Task, error) {
 func podSecurity(c phases.Cluster) step.List {
 	switch {
 	case c.PodSecurity.LabelsNamespaces():
-		return step.List{step.WorkloadsAdmitted{As: c.AsAdmin(), Once: true}}
+		return step.List{manifeststep.WorkloadsAdmitted{As: c.AsAdmin(), Once: true}}
 	case c.PodSecurity.Enforce == inventory.Privileged:
 		return nil
 	}
-	return step.List{step.PodSecurityRecord(c.AsAdmin())}
+	return step.List{manifeststep.PodSecurityRecord(c.AsAdmin())}
 }
 
 // pruned returns the steps after which a collection has the object of each input, and no former ones.

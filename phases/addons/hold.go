@@ -5,6 +5,7 @@ package addons
 import (
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -19,7 +20,7 @@ import (
 func (p Phase) hold(c phases.Cluster, h inventory.Host) (plan.Task, error) {
 	t := plan.Task{Host: h.Name, Phase: p.Name(), Part: kubelet.HoldPart, Needs: []plan.ID{kubelet.Task(h.Name)}}
 	if _, on := c.Addon(catalogue.NetworkPolicies); !on {
-		t.Steps = step.List{step.Retired{As: c.AsKubelet(), Node: h.Name, Unit: templates.NetworkPoliciesService, Pods: "k8s-app=kube-network-policies"}}
+		t.Steps = step.List{hoststep.Retired{As: c.AsKubelet(), Node: h.Name, Unit: templates.NetworkPoliciesService, Pods: "k8s-app=kube-network-policies"}}
 		return t, nil
 	}
 	if c.Joins(h) {

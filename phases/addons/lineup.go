@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/credentials/sops"
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -24,13 +25,13 @@ import (
 type lineup struct {
 	c        phases.Cluster
 	steps    step.List
-	accepted step.ManifestsAccepted
-	pruned   step.ManifestsPruned
-	seen     map[step.Manifest]step.Manifest // by identity
+	accepted manifeststep.ManifestsAccepted
+	pruned   manifeststep.ManifestsPruned
+	seen     map[manifeststep.Manifest]manifeststep.Manifest // by identity
 }
 
-func (l *lineup) identity(o objects.Object) step.Manifest {
-	return step.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
+func (l *lineup) identity(o objects.Object) manifeststep.Manifest {
+	return manifeststep.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
 }
 
 // plain returns the text of a file, decrypted if necessary. It returns "" after it has recorded why that has failed.
@@ -83,7 +84,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 	}
 	waits := make([]step.List, len(files))
 	for i, file := range files {
-		ready := step.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
+		ready := manifeststep.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
 		for _, o := range contents[i] {
 			id := l.identity(o)
 			m := id
@@ -105,7 +106,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 }
 
 func (l *lineup) addChart(chart inventory.Chart) {
-	s := step.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout, NoWait: chart.Wait != nil && !*chart.Wait}
+	s := manifeststep.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout, NoWait: chart.Wait != nil && !*chart.Wait}
 	s.LabelNamespaces = l.c.PodSecurity.LabelsNamespaces()
 	if proxy := l.c.Proxy; chart.Chart == "" {
 		s.Archive = []byte(chart.Archive.Text)

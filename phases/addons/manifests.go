@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/preflight"
@@ -30,7 +31,7 @@ func ForManifests(t plan.Task) bool {
 
 // manifests returns the tasks that install helm, and the one that applies manifests and charts after the other tasks of the phase.
 func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, error) {
-	l := lineup{c: c, seen: make(map[step.Manifest]step.Manifest), pruned: step.ManifestsPruned{As: c.AsAdmin()}}
+	l := lineup{c: c, seen: make(map[manifeststep.Manifest]manifeststep.Manifest), pruned: manifeststep.ManifestsPruned{As: c.AsAdmin()}}
 	err := l.addFiles(c.Settings.Manifests)
 	for _, chart := range c.Settings.Charts {
 		l.addChart(chart)
@@ -48,7 +49,7 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 	first := c.ControlPlane().Name
 	apply := plan.Task{Host: first, Phase: p.Name(), Part: manifestsPart, Steps: append(l.steps, l.pruned), Needs: []plan.ID{coredns.Works(c)}}
 	if l.accepted.Unreadable != "" { // which does not stop plans that leave these tasks out, such as that of a restore
-		refusal := step.List{step.ManifestsAccepted{Unreadable: l.accepted.Unreadable}}
+		refusal := step.List{manifeststep.ManifestsAccepted{Unreadable: l.accepted.Unreadable}}
 		apply.Steps = refusal
 		return []plan.Task{{Host: first, Phase: p.Name(), Part: "install", Steps: refusal, Needs: []plan.ID{preflight.Task(first)}}, apply}, err
 	}

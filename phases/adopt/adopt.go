@@ -10,6 +10,9 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
@@ -149,8 +152,8 @@ func inOrder(after []plan.ID, tasks ...plan.Task) []plan.Task {
 	return tasks
 }
 
-func (p planner) ready() step.Ready {
-	return step.Ready{As: p.c.AsAdmin(), Path: "/readyz", Timeout: timeout}
+func (p planner) ready() apistep.Ready {
+	return apistep.Ready{As: p.c.AsAdmin(), Path: "/readyz", Timeout: timeout}
 }
 
 // barrier ends a stage after which nothing has to be checked: it has a step that is done.
@@ -162,7 +165,7 @@ func (p planner) barrier(part string) plan.Task {
 func (p planner) claim() plan.Stage {
 	s := plan.Stage{Gate: p.barrier("claimed")}
 	for _, h := range p.c.Hosts {
-		inherit := step.Inherit{
+		inherit := adoptstep.Inherit{
 			Directories: []string{
 				templates.KubernetesDir, templates.KubeletDir, facts.ContainerdDir, "/run/containerd",
 				"/var/lib/cni", "/run/flannel", "/var/log/pods", "/var/log/containers",
@@ -172,7 +175,7 @@ func (p planner) claim() plan.Stage {
 		if h.Has(inventory.Etcd) {
 			inherit.Directories = append(inherit.Directories, templates.EtcdDataDir)
 		}
-		keep := step.FilesKept{
+		keep := adoptstep.FilesKept{
 			Paths:  []string{templates.KubernetesDir, templates.KubeletConfigPath, facts.KubeadmFlags, templates.ContainerdConfigPath},
 			Except: []string{templates.KubernetesDir + "/tmp"}, // kubeadm's copies of etcd from upgrades
 		}
@@ -207,7 +210,7 @@ func (p planner) prepare() plan.Stage {
 		}
 	}
 	s.Tasks = append(inOrder(nil, members...), s.Tasks...)
-	s.Gate = own(p.c.WithRole(inventory.Etcd)[0].Name, "snapshot", step.EtcdSnapshot{Path: templates.KubeadmSnapshot})
+	s.Gate = own(p.c.WithRole(inventory.Etcd)[0].Name, "snapshot", adoptstep.EtcdSnapshot{Path: templates.KubeadmSnapshot})
 	return s
 }
 
@@ -222,7 +225,7 @@ func only(steps step.List, keep func(step.Step) bool) step.List {
 
 // isKubeletClient reports whether a step issues the certificate that API servers present to kubelets.
 func isKubeletClient(s step.Step) bool {
-	c, _ := s.(step.Certificate)
+	c, _ := s.(certstep.Certificate)
 	return c.Request.Name == pki.APIServerKubeletClient().Name
 }
 
@@ -259,7 +262,7 @@ func (p planner) certificates() plan.Stage {
 func (p planner) keys(h inventory.Host) plan.Task {
 	t := p.task(h.Name, "control-plane", "keys")
 	if k := p.c.Facts[h.Name].Kubeadm; k != nil && k.Encryption.Path != "" {
-		t.Steps = append(step.List{step.ImportedKeys{From: k.Encryption.Path, Owner: templates.KubeUser}}, t.Steps...)
+		t.Steps = append(step.List{adoptstep.ImportedKeys{From: k.Encryption.Path, Owner: templates.KubeUser}}, t.Steps...)
 	}
 	return t
 }
@@ -269,14 +272,14 @@ func (p planner) keys(h inventory.Host) plan.Task {
 func (p planner) end() plan.Stage {
 	first, as := p.c.ControlPlane().Name, p.c.AsAdmin()
 	// Members of an older minor version have been upgraded by their replacement.
-	objects := own(first, "end", step.Healthy{
+	objects := own(first, "end", apistep.Healthy{
 		Argv: []string{templates.BinDir + "/muster-etcd", "complete-upgrade", "--config", templates.EtcdConfigPath}, Unit: templates.EtcdService, Timeout: timeout,
 	})
 	for _, set := range daemonSets(p.c.Network) {
 		objects.Steps = append(objects.Steps, step.NoObject{As: as, Path: set.Collection(), Name: set.Name})
 	}
 	for _, h := range p.c.Nodes() {
-		objects.Steps = append(objects.Steps, step.ReleasedLabel{As: as, Node: h.Name})
+		objects.Steps = append(objects.Steps, adoptstep.ReleasedLabel{As: as, Node: h.Name})
 	}
 	unmark := step.Absent{Path: templates.AdoptingPath}
 	s := plan.Stage{Tasks: []plan.Task{objects}, Gate: own(first, "adopted", unmark)}

@@ -11,6 +11,10 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/all"
@@ -35,9 +39,9 @@ func TestPlan(t *testing.T) {
 		fmt.Fprintln(&text, task.ID(), "after", task.Needs)
 		for _, s := range task.Steps {
 			switch s := s.(type) {
-			case step.EncryptionKeys:
+			case certstep.EncryptionKeys:
 				fmt.Fprintln(&text, "  keys", s.Keys)
-			case step.Takeover, step.Unit, step.Masked, step.FlannelPods, step.Inherit, step.ImportedKeys, step.Drain, step.NoObject, step.ReleasedLabel:
+			case adoptstep.Takeover, step.Unit, adoptstep.Masked, adoptstep.FlannelPods, adoptstep.Inherit, adoptstep.ImportedKeys, apistep.Drain, step.NoObject, adoptstep.ReleasedLabel:
 				fmt.Fprintln(&text, " ", s)
 			}
 		}
@@ -138,7 +142,7 @@ func TestContinuesWithTheServerThatIsDown(t *testing.T) {
 		w := newWorld(t, size)
 		w.begun(host, facts.Etcd)
 		first := w.plan(t).Tasks[0]
-		at := slices.IndexFunc(first.Steps, func(s step.Step) bool { _, is := s.(step.Takeover); return is })
+		at := slices.IndexFunc(first.Steps, func(s step.Step) bool { _, is := s.(adoptstep.Takeover); return is })
 		if first.Host != host || at < 0 || slices.ContainsFunc(first.Steps[:at], func(s step.Step) bool { _, waits := s.(step.Condition); return waits }) {
 			t.Errorf("it begins with %s: %v", first.ID(), first.Steps)
 		}
@@ -151,7 +155,7 @@ func TestAnotherNetworkStays(t *testing.T) {
 	for _, task := range w.plan(t).Tasks {
 		for _, s := range task.Steps {
 			switch s.(type) {
-			case step.DaemonSetReleased, step.FlannelPods, step.NoFlannelHostPorts, step.Cleared:
+			case adoptstep.DaemonSetReleased, adoptstep.FlannelPods, adoptstep.NoFlannelHostPorts, hoststep.Cleared:
 				t.Errorf("%s: %s", task.ID(), s)
 			}
 			if strings.Contains(s.String(), "daemonsets") {

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
@@ -195,7 +196,7 @@ func (s *subject) readWanted(steps step.List) error {
 			}
 			s.kubelet = facts.Flatten(document)
 		}
-		if c, _ := one.(step.Certificate); c.Request.Name == pki.APIServer(nil, nil).Name {
+		if c, _ := one.(certstep.Certificate); c.Request.Name == pki.APIServer(nil, nil).Name {
 			s.names = append(slices.Clone(c.Request.DNSNames), texts(c.Request.IPs)...)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/templates"
@@ -27,7 +27,7 @@ func podNetwork(s subject) []string {
 	if n.CNI == inventory.CustomCNI {
 		return nil
 	}
-	if !slices.ContainsFunc(s.objects.DaemonSets, func(d step.DaemonSet) bool { return slices.Contains(flannelSets(), d) }) {
+	if !slices.ContainsFunc(s.objects.DaemonSets, func(d adoptstep.DaemonSet) bool { return slices.Contains(flannelSets(), d) }) {
 		return []string{"the pod network is not flannel" + custom}
 	}
 	var flannel struct {
@@ -44,7 +44,7 @@ func podNetwork(s subject) []string {
 	}
 	backend, direct := fmt.Sprint(flannel.Backend["Type"]), flannel.Backend["DirectRouting"] == true
 	usual := map[string]string{"Type": backend, "DirectRouting": "false", "VNI": "1", "Port": fmt.Sprint(templates.VXLANPort)}
-	plain := cni.Name == step.FlannelNetwork && slices.Contains([]string{inventory.VXLAN, inventory.HostGateway, inventory.WireGuard}, backend) &&
+	plain := cni.Name == adoptstep.FlannelNetwork && slices.Contains([]string{inventory.VXLAN, inventory.HostGateway, inventory.WireGuard}, backend) &&
 		!slices.ContainsFunc(cni.Plugins, func(p struct{ Type string }) bool { return p.Type != "flannel" && p.Type != "portmap" })
 	for key, value := range flannel.Backend {
 		plain = plain && (key == "DirectRouting" || usual[key] == fmt.Sprint(value))

@@ -9,6 +9,9 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -18,8 +21,8 @@ import (
 )
 
 // daemonSets returns those that services of muster replace. The manifest of flannel has had two namespaces.
-func daemonSets(n inventory.Network) []step.DaemonSet {
-	var sets []step.DaemonSet
+func daemonSets(n inventory.Network) []adoptstep.DaemonSet {
+	var sets []adoptstep.DaemonSet
 	if n.Proxy != inventory.NoProxy {
 		sets = append(sets, kubeProxy())
 	}
@@ -29,10 +32,12 @@ func daemonSets(n inventory.Network) []step.DaemonSet {
 	return sets
 }
 
-func kubeProxy() step.DaemonSet { return step.DaemonSet{Namespace: "kube-system", Name: "kube-proxy"} }
+func kubeProxy() adoptstep.DaemonSet {
+	return adoptstep.DaemonSet{Namespace: "kube-system", Name: "kube-proxy"}
+}
 
-func flannelSets() []step.DaemonSet {
-	return []step.DaemonSet{{Namespace: "kube-flannel", Name: "kube-flannel-ds"}, {Namespace: "kube-system", Name: "kube-flannel-ds"}}
+func flannelSets() []adoptstep.DaemonSet {
+	return []adoptstep.DaemonSet{{Namespace: "kube-flannel", Name: "kube-flannel-ds"}, {Namespace: "kube-system", Name: "kube-flannel-ds"}}
 }
 
 // nodes returns the turns of the nodes, workers first. They come before the API servers: kubeadm's accept
@@ -49,7 +54,7 @@ func (p planner) nodes() []plan.Stage {
 	slices.SortStableFunc(turns, func(a, b []inventory.Host) int { return cmp.Compare(isServer(a), isServer(b)) })
 	var stages []plan.Stage
 	for _, turn := range turns {
-		s := plan.Stage{Gate: own(p.c.ControlPlane().Name, "settled-"+turn[0].Name, p.ready(), step.Settled{As: p.c.AsAdmin(), Except: p.Unsettled, Timeout: timeout})}
+		s := plan.Stage{Gate: own(p.c.ControlPlane().Name, "settled-"+turn[0].Name, p.ready(), apistep.Settled{As: p.c.AsAdmin(), Except: p.Unsettled, Timeout: timeout})}
 		for _, h := range turn {
 			s.Tasks = append(s.Tasks, p.node(h)...)
 		}
@@ -69,19 +74,19 @@ func (p planner) node(h inventory.Host) []plan.Task {
 	if sets := daemonSets(p.c.Network); len(sets) > 0 {
 		release = p.about(h, "release")
 		for _, set := range sets {
-			release.Steps = append(release.Steps, step.DaemonSetReleased{As: as, DaemonSet: set})
+			release.Steps = append(release.Steps, adoptstep.DaemonSetReleased{As: as, DaemonSet: set})
 		}
-		release.Steps = append(release.Steps, step.ReleasedLabel{As: as, Node: h.Name, On: true}, step.NoDaemonSetPod{As: as, Node: h.Name, Sets: sets, Timeout: timeout})
+		release.Steps = append(release.Steps, adoptstep.ReleasedLabel{As: as, Node: h.Name, On: true}, adoptstep.NoDaemonSetPod{As: as, Node: h.Name, Sets: sets, Timeout: timeout})
 	}
 	var carried step.List
 	if p.c.Network.CNI != inventory.CustomCNI {
-		carried = step.List{step.FlannelPods{Networks: p.c.Network.Pods, Runtime: units.Containerd().Step()}}
-		ports = own(h.Name, "host-ports", step.NoFlannelHostPorts{Programs: iptables(p.c.Network)})
+		carried = step.List{adoptstep.FlannelPods{Networks: p.c.Network.Pods, Runtime: units.Containerd().Step()}}
+		ports = own(h.Name, "host-ports", adoptstep.NoFlannelHostPorts{Programs: iptables(p.c.Network)})
 		for _, name := range p.c.Facts[h.Name].PrecedingCNI() { // twice, as the pod of flannel writes it when it starts
 			carried, ports.Steps = append(carried, step.Absent{Path: name}), append(ports.Steps, step.Absent{Path: name})
 		}
 	}
-	works := own(h.Name, "serves", step.NodeReady{As: p.c.AsKubelet(), Node: h.Name, Condition: "Ready", Version: p.c.Kubernetes, Timeout: timeout})
+	works := own(h.Name, "serves", apistep.NodeReady{As: p.c.AsKubelet(), Node: h.Name, Condition: "Ready", Version: p.c.Kubernetes, Timeout: timeout})
 	return inOrder(nil,
 		drain, p.task(first, "kubelet", "announce-"+h.Name), p.task(h.Name, "cni", ""),
 		p.overriding(p.task(h.Name, "runtime", ""), templates.ContainerdService, carried...),
@@ -103,7 +108,7 @@ func iptables(n inventory.Network) []string {
 func (p planner) overriding(t plan.Task, unit string, more ...step.Step) plan.Task {
 	var masks step.List
 	for _, d := range p.c.Facts[t.Host].DropIns {
-		if mask := step.Step(step.Masked{Unit: unit, DropIn: path.Base(d.Path)}); overrides(d, unit) && !slices.Contains(masks, mask) {
+		if mask := step.Step(adoptstep.Masked{Unit: unit, DropIn: path.Base(d.Path)}); overrides(d, unit) && !slices.Contains(masks, mask) {
 			masks = append(masks, mask)
 		}
 	}
@@ -123,7 +128,7 @@ func (p planner) proxy(h inventory.Host) plan.Task {
 	t := p.task(h.Name, "proxier", "")
 	if slices.Contains(units.Units(units.On(p.c.Inventory, h)), templates.ProxierService) {
 		const mark = "/run/muster/kube-proxy-rules"
-		t.Steps = append(slices.Clone(t.Steps), step.File{Path: mark, Mode: 0o644}, step.Cleared{Mark: mark, Argv: []string{templates.BinDir + "/muster-proxier", "--clear-kube-proxy"}})
+		t.Steps = append(slices.Clone(t.Steps), step.File{Path: mark, Mode: 0o644}, hoststep.Cleared{Mark: mark, Argv: []string{templates.BinDir + "/muster-proxier", "--clear-kube-proxy"}})
 	}
 	return t
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
 )
 
 // Objects are what the checks need of the API of a kubeadm cluster.
@@ -20,7 +20,7 @@ type Objects struct {
 	Nodes      []Node
 	Pods       []Pod
 	Services   []Service
-	DaemonSets []step.DaemonSet
+	DaemonSets []adoptstep.DaemonSet
 	// ConfigMaps has the data of those of kubeadm, kube-proxy, CoreDNS and flannel, by name.
 	ConfigMaps map[string]map[string]string
 }
@@ -80,7 +80,7 @@ const (
 // Read lists the objects. get returns what an API server has at a path.
 func Read(get func(path string) ([]byte, error)) (*Objects, error) {
 	o := &Objects{ConfigMaps: make(map[string]map[string]string)}
-	var sets []struct{ Metadata step.DaemonSet }
+	var sets []struct{ Metadata adoptstep.DaemonSet }
 	err := errors.Join(
 		list(get, kube.Nodes, "", &o.Nodes), list(get, kube.Services, "", &o.Services), list(get, kube.DaemonSets, "", &sets),
 		list(get, kube.Pods, kube.Unfinished, &o.Pods),

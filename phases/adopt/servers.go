@@ -7,6 +7,9 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/adoptstep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -14,8 +17,8 @@ import (
 )
 
 // staticPod returns the pod that a service replaces. Its first port is the one that it closes first.
-func staticPod(program string, s units.Service, files ...string) step.StaticPod {
-	return step.StaticPod{Manifest: templates.StaticPodPath(program), Port: s.Ports[0].Number, Files: files, Database: program == facts.Etcd, Unit: s.Step()}
+func staticPod(program string, s units.Service, files ...string) adoptstep.StaticPod {
+	return adoptstep.StaticPod{Manifest: templates.StaticPodPath(program), Port: s.Ports[0].Number, Files: files, Database: program == facts.Etcd, Unit: s.Step()}
 }
 
 // split returns the steps of a task before the one that starts its units, and those after it.
@@ -25,9 +28,9 @@ func split(t plan.Task) (before, after step.List) {
 }
 
 // replacing returns a task whose unit starts when a static pod has ended.
-func replacing(t plan.Task, pod step.StaticPod) plan.Task {
+func replacing(t plan.Task, pod adoptstep.StaticPod) plan.Task {
 	before, after := split(t)
-	t.Steps = slices.Concat(before, step.List{step.Takeover{Pods: []step.StaticPod{pod}}}, after)
+	t.Steps = slices.Concat(before, step.List{adoptstep.Takeover{Pods: []adoptstep.StaticPod{pod}}}, after)
 	return t
 }
 
@@ -41,7 +44,7 @@ func (p planner) controllers(h inventory.Host) plan.Stage {
 			replacing(p.task(h.Name, "control-plane", "scheduler"), staticPod(inventory.Scheduler, scheduler, templates.SchedulerConf)),
 			p.task(h.Name, "control-plane", "approver"),
 		),
-		Gate: own(h.Name, "controllers", step.Running{Units: []string{manager.Unit, scheduler.Unit, templates.ApproverService}, Timeout: timeout}, p.ready()),
+		Gate: own(h.Name, "controllers", hoststep.Running{Units: []string{manager.Unit, scheduler.Unit, templates.ApproverService}, Timeout: timeout}, p.ready()),
 	}
 }
 
@@ -52,7 +55,7 @@ func (p planner) servers() []plan.Stage {
 		if serverBegun(p.c.Facts[h.Name]) {
 			begun = append(begun, p.server(h, nil))
 		} else {
-			rest = append(rest, p.server(h, step.List{step.QuorumWithout{Member: h.Name, Timeout: timeout}, step.NotLeader{Member: h.Name}}))
+			rest = append(rest, p.server(h, step.List{etcdstep.QuorumWithout{Member: h.Name, Timeout: timeout}, etcdstep.NotLeader{Member: h.Name}}))
 		}
 	}
 	return append(begun, rest...)
@@ -62,7 +65,7 @@ func (p planner) servers() []plan.Stage {
 // clients use those meanwhile. The only API server holds the requests while etcd is replaced.
 func (p planner) server(h inventory.Host, checks step.List) plan.Stage {
 	member, api := p.task(h.Name, "etcd", ""), p.task(h.Name, "control-plane", "")
-	member.Steps = only(member.Steps, func(s step.Step) bool { _, is := s.(step.QuorumWithout); return !is }) // checks has that
+	member.Steps = only(member.Steps, func(s step.Step) bool { _, is := s.(etcdstep.QuorumWithout); return !is }) // checks has that
 	memberPod, apiPod := staticPod(facts.Etcd, units.Etcd()), staticPod(inventory.APIServer, units.APIServer())
 	s := plan.Stage{Gate: own(h.Name, "server", p.ready())}
 	events := p.task(h.Name, "control-plane", "events") // of large clusters
@@ -72,7 +75,7 @@ func (p planner) server(h inventory.Host, checks step.List) plan.Stage {
 	}
 	memberFiles, healthy := split(member)
 	apiFiles, serves := split(api)
-	both := step.List{step.Takeover{Pods: []step.StaticPod{apiPod, memberPod}}}
+	both := step.List{adoptstep.Takeover{Pods: []adoptstep.StaticPod{apiPod, memberPod}}}
 	api.Steps = slices.Concat(memberFiles, apiFiles, checks, both, healthy, serves)
 	s.Tasks = inOrder(nil, events, api)
 	return s

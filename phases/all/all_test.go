@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
@@ -192,7 +193,7 @@ func content(s step.Step) string {
 		return s.Data
 	case step.Object:
 		return s.YAML
-	case step.Certificate:
+	case certstep.Certificate:
 		return fmt.Sprintln(s.Request.IPs)
 	}
 	return ""
@@ -377,7 +378,7 @@ func TestGrowingFromOneControlPlane(t *testing.T) {
 			t.Errorf("%s: the worker has nothing to do with it", task.ID())
 		}
 		for _, s := range task.Steps {
-			if _, makes := s.(step.Authority); makes {
+			if _, makes := s.(certstep.Authority); makes {
 				t.Errorf("%s makes a CA", task.ID())
 			}
 		}
@@ -394,7 +395,7 @@ func TestGrowingFromOneControlPlane(t *testing.T) {
 		}
 		copied := 0
 		for _, s := range tasks[plan.ID(host+"/cert")].Steps {
-			if _, is := s.(step.SharedKey); is {
+			if _, is := s.(certstep.SharedKey); is {
 				copied++
 			}
 		}

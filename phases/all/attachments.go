@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -59,7 +60,7 @@ func checkManifests(p plan.Plan) error {
 			switch s := s.(type) {
 			case step.Object:
 				own[s.Path+"/"+s.Name] = s.Path != kube.Nodes && s.Path != kube.Namespaces
-			case step.Manifest:
+			case manifeststep.Manifest:
 				kind := kube.In(kube.Group(s.APIVersion)+"/"+strings.ToLower(s.Kind), s.Namespace)
 				if s.File != "" && (own[kind+"s/"+s.Name] || own[kind+"es/"+s.Name]) {
 					return fmt.Errorf("%s has the %s, which muster applies itself: remove it there, or switch off the add-on that has it", s.File, s)

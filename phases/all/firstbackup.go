@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/backup"
@@ -37,6 +38,6 @@ func FirstBackup(c phases.Cluster) ([]plan.Task, error) {
 	for i := range p.Tasks {
 		p.Tasks[i].Lane = ""
 	}
-	create := plan.Task{Host: c.ControlPlane().Name, Phase: backup.Phase{}.Name(), Part: "first", Steps: step.List{step.Backup{Within: time.Hour}}}
+	create := plan.Task{Host: c.ControlPlane().Name, Phase: backup.Phase{}.Name(), Part: "first", Steps: step.List{etcdstep.Backup{Within: time.Hour}}}
 	return plan.Plan{Tasks: []plan.Task{create}}.Following(p.Tasks).Tasks, nil
 }

@@ -18,6 +18,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -213,7 +215,7 @@ func (m *machine) Apply(_ context.Context, steps step.List, check bool, each fun
 		each(e)
 	}
 	for _, s := range steps {
-		if ready, ok := s.(step.NodeReady); ok && ready.Condition == "Ready" && !check {
+		if ready, ok := s.(apistep.NodeReady); ok && ready.Condition == "Ready" && !check {
 			time.Sleep(readyAfter)
 			m.fleet.mu.Lock()
 			m.restarting = false
@@ -265,7 +267,7 @@ func (m *machine) apply(steps step.List, check bool) []step.Event {
 // host has them from.
 func made(s step.Step) string {
 	switch s.(type) {
-	case step.Authority, step.SharedKey, step.SigningKey:
+	case certstep.Authority, certstep.SharedKey, certstep.SigningKey:
 		return "key"
 	}
 	text, err := json.Marshal(step.List{s})

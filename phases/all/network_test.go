@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -57,7 +58,7 @@ func TestManifestsComeBeforeReadyNodes(t *testing.T) {
 				applied = append(applied, s.String())
 			}
 		}
-		if task.Phase == "cni" && task.Part == "ready" && slices.Contains(task.Needs, "cp-1/cni/manifests") && task.Steps[0].(step.NodeReady).Condition == "Ready" {
+		if task.Phase == "cni" && task.Part == "ready" && slices.Contains(task.Needs, "cp-1/cni/manifests") && task.Steps[0].(apistep.NodeReady).Condition == "Ready" {
 			waiting++
 		}
 	}

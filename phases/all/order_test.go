@@ -10,9 +10,11 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
@@ -87,23 +89,23 @@ func uses(s step.Step) (files, users []string) {
 	switch s := s.(type) {
 	case step.Unit:
 		files = append([]string{templates.UnitDir + "/" + s.Name}, s.Inputs...)
-	case step.Certificate:
+	case certstep.Certificate:
 		files, users = []string{s.CAPath}, []string{s.Owner}
-	case step.Authority:
+	case certstep.Authority:
 		users = []string{s.Owner}
-	case step.SigningKey:
+	case certstep.SigningKey:
 		users = []string{s.Owner}
 	case step.File:
 		users = []string{s.Owner}
 	case step.Directory:
 		users = []string{s.Owner}
-	case step.ServingFrom:
+	case certstep.ServingFrom:
 		files = []string{s.CAPath}
-	case step.Serves:
+	case certstep.Serves:
 		files = []string{s.CAPath}
-	case step.Identity:
+	case certstep.Identity:
 		files = []string{s.CAPath}
-	case step.Healthy:
+	case apistep.Healthy:
 		files = s.Argv[:1]
 	case step.Image:
 		files = []string{templates.BinDir + "/ctr"}
@@ -116,25 +118,25 @@ func uses(s step.Step) (files, users []string) {
 		}
 	case step.NoObject:
 		files = as(s.As)
-	case step.Ready:
+	case apistep.Ready:
 		files = as(s.As)
-	case step.NodeReady:
+	case apistep.NodeReady:
 		files = as(s.As)
-	case step.TLSSecret:
+	case certstep.TLSSecret:
 		files = append(as(s.As), templates.PKIDir+"/"+s.Request.CA.CertFile())
-	case step.AddonClaim:
+	case manifeststep.AddonClaim:
 		files = as(s.As)
-	case step.AddonObjects:
+	case manifeststep.AddonObjects:
 		files = as(s.As)
-	case step.AddonPruned:
+	case manifeststep.AddonPruned:
 		files = as(s.As)
-	case step.AddonsOff:
+	case manifeststep.AddonsOff:
 		files = as(s.As)
-	case step.ObjectReady:
+	case apistep.ObjectReady:
 		files = as(s.As)
-	case step.Rollout:
+	case apistep.Rollout:
 		files = as(s.As)
-	case step.Resolves:
+	case apistep.Resolves:
 		files = as(s.As)
 	}
 	return files, users

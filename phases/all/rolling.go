@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -58,8 +61,8 @@ func (r Rolling) Plan(c phases.Cluster, hosts []inventory.Host) plan.Plan {
 	for _, turn := range Turns(c, hosts) {
 		s := plan.Stage{Gate: plan.Task{
 			Host: c.ControlPlane().Name, Phase: RollingPhase, Part: rollingGate + turn[0].Name, Steps: step.List{
-				step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout},
-				step.Settled{As: c.AsAdmin(), Except: r.Unsettled, Timeout: rollingTimeout},
+				apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout},
+				apistep.Settled{As: c.AsAdmin(), Except: r.Unsettled, Timeout: rollingTimeout},
 			},
 		}}
 		for _, h := range turn {
@@ -145,13 +148,13 @@ func (r Rolling) turn(c phases.Cluster, h inventory.Host) []plan.Task {
 		tasks = append(tasks, leave.DrainNode(by, h, r.Drain, false))
 	}
 	if h.Has(inventory.Etcd) && (r.Reboot || !r.Harmless) {
-		here(RollingEtcd, step.QuorumWithout{Member: h.Name, Timeout: rollingTimeout}, step.NotLeader{Member: h.Name})
+		here(RollingEtcd, etcdstep.QuorumWithout{Member: h.Name, Timeout: rollingTimeout}, etcdstep.NotLeader{Member: h.Name})
 	}
 	if len(r.Command) > 0 {
-		here(RollingCommand, step.Command{Argv: r.Command, Run: r.Run})
+		here(RollingCommand, hoststep.Command{Argv: r.Command, Run: r.Run})
 	}
 	if r.Reboot {
-		here(RollingReboot, step.Reboot{Run: r.Run, IfRequired: r.IfRequired})
+		here(RollingReboot, hoststep.Reboot{Run: r.Run, IfRequired: r.IfRequired})
 	}
 	here(RollingServes, serving(c, h)...)
 	if drained {
@@ -179,18 +182,18 @@ func without(c phases.Cluster, h inventory.Host) phases.Cluster {
 
 // serving returns the conditions for a host that works.
 func serving(c phases.Cluster, h inventory.Host) step.List {
-	steps := step.List{step.Running{Units: units.Units(units.On(c.Inventory, h)), Timeout: rollingTimeout}}
+	steps := step.List{hoststep.Running{Units: units.Units(units.On(c.Inventory, h)), Timeout: rollingTimeout}}
 	if h.Has(inventory.Etcd) {
 		steps = append(steps, etcd.Healthy())
 	}
 	if h.Has(inventory.ControlPlane) {
-		steps = append(steps, step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout})
+		steps = append(steps, apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout})
 	}
 	if h.IsNode() {
 		steps = append(steps,
 			// A kubelet that fails at each start is active for a moment each time.
-			step.Answers{URL: fmt.Sprintf("http://127.0.0.1:%d/healthz", units.KubeletHealthPort), Timeout: rollingTimeout},
-			step.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", ThisBoot: true, Timeout: rollingTimeout},
+			apistep.Answers{URL: fmt.Sprintf("http://127.0.0.1:%d/healthz", units.KubeletHealthPort), Timeout: rollingTimeout},
+			apistep.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", ThisBoot: true, Timeout: rollingTimeout},
 		)
 	}
 	return steps

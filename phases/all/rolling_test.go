@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
@@ -28,23 +31,23 @@ func (l log) Apply(_ context.Context, steps step.List, _ bool, each func(step.Ev
 	for i, s := range steps {
 		line := ""
 		switch s := s.(type) {
-		case step.Drain:
+		case apistep.Drain:
 			line = s.Node + " drained"
-		case step.QuorumWithout:
+		case etcdstep.QuorumWithout:
 			line = l.host + " dispensable"
-		case step.Command:
+		case hoststep.Command:
 			line = l.host + " command"
-		case step.Reboot:
+		case hoststep.Reboot:
 			line = l.host + " rebooted"
-		case step.NodeReady:
+		case apistep.NodeReady:
 			if s.ThisBoot {
 				line = l.host + " serves"
 			}
-		case step.Cordon:
+		case apistep.Cordon:
 			if !s.On {
 				line = s.Node + " returned"
 			}
-		case step.Settled:
+		case apistep.Settled:
 			line = "settled"
 		}
 		l.mu.Lock()

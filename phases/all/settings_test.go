@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -20,7 +20,7 @@ func TestSettingsAreCheckedFirst(t *testing.T) {
 	var names []string
 	for _, task := range p.Tasks {
 		for _, s := range task.Steps {
-			if a, is := s.(step.Accepted); is {
+			if a, is := s.(hoststep.Accepted); is {
 				checks[task.Host] = append(checks[task.Host], task.ID())
 				names = append(names, task.Host+" "+a.Name)
 			}
@@ -64,7 +64,7 @@ func TestNewVersionsCheckTheirConfiguration(t *testing.T) {
 		hasPolicy := false
 		for _, task := range staging {
 			for _, s := range task.Steps {
-				if a, is := s.(step.Accepted); is {
+				if a, is := s.(hoststep.Accepted); is {
 					got, hasPolicy = append(got, task.Host+" "+a.Name), hasPolicy || a.Files["audit.yaml"] == policy
 				}
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/etcd"
@@ -57,7 +58,7 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 		}
 		api.Steps = append(api.Steps, step.Revert{Runs: runs, Target: t})
 		if m := workload.FindStringSubmatch(t.Name); m != nil && !strings.HasPrefix(m[3], addons.TargetPrefix) { // which the undo may delete
-			rollouts = append(rollouts, step.Rollout{As: c.AsAdmin(), Namespace: m[1], DaemonSet: m[2] == "daemonsets", Name: m[3], Min: 1, Timeout: rollingTimeout})
+			rollouts = append(rollouts, apistep.Rollout{As: c.AsAdmin(), Namespace: m[1], DaemonSet: m[2] == "daemonsets", Name: m[3], Min: 1, Timeout: rollingTimeout})
 		}
 	}
 	api.Steps = append(api.Steps, rollouts...)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/backup"
@@ -95,7 +96,7 @@ func stageOf(c phases.Cluster, t plan.Task) string {
 
 func isObjectOrRollout(s step.Step) bool {
 	switch s.(type) {
-	case step.Object, step.Rollout:
+	case step.Object, apistep.Rollout:
 		return true
 	}
 	return false
@@ -158,7 +159,7 @@ func withVersion(c phases.Cluster, t plan.Task) plan.Task {
 	}
 	t.Steps = slices.Clone(t.Steps)
 	for i, s := range t.Steps {
-		if ready, is := s.(step.Ready); is {
+		if ready, is := s.(apistep.Ready); is {
 			ready.Version = c.Kubernetes
 			t.Steps[i] = ready
 		}
@@ -179,7 +180,7 @@ func concerning(c phases.Cluster, slots plan.Slots, role inventory.Role) plan.Sl
 // gate returns what has to hold before the next stage begins.
 func (u Upgrade) gate(c phases.Cluster, stage string) plan.Task {
 	t := plan.Task{Host: c.ControlPlane().Name, Phase: UpgradePhase, Part: stage, Steps: step.List{
-		step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
+		apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
 	}}
 	if stage != staging {
 		return t
@@ -189,7 +190,7 @@ func (u Upgrade) gate(c phases.Cluster, stage string) plan.Task {
 	// Pods would wait for minutes on one whose kubelet does not start.
 	for _, h := range c.Nodes() {
 		if c.Facts[h.Name].KubeletRuns {
-			t.Steps = append(t.Steps, step.Cordon{As: c.AsAdmin(), Node: h.Name, Temporary: true})
+			t.Steps = append(t.Steps, apistep.Cordon{As: c.AsAdmin(), Node: h.Name, Temporary: true})
 		}
 	}
 	if on, create, ok := c.UpgradeBackup(); ok {
@@ -214,7 +215,7 @@ func (u Upgrade) inTurn(c phases.Cluster, tasks []plan.Task) []plan.Task {
 					tasks[i].Needs = append(slices.Clone(t.Needs), drain.ID())
 				}
 				if t.About() == name { // it stays cordoned until settle has found that it works
-					tasks[i].Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(step.Cordon); return is })
+					tasks[i].Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s step.Step) bool { _, is := s.(apistep.Cordon); return is })
 				}
 			}
 			more = append(more, drain)
@@ -236,14 +237,14 @@ func nodeLane(h inventory.Host) plan.Lane {
 func (u Upgrade) settle(c phases.Cluster, h inventory.Host, tasks []plan.Task) plan.Task {
 	as := c.AsAdmin()
 	// The node is still Ready by the last report of the former kubelet.
-	ready := step.NodeReady{As: as, Node: h.Name, Condition: "Ready", Timeout: 6 * time.Minute}
+	ready := apistep.NodeReady{As: as, Node: h.Name, Condition: "Ready", Timeout: 6 * time.Minute}
 	if slices.ContainsFunc(tasks, func(t plan.Task) bool { return t.ID() == kubelet.Task(h.Name) }) { // not in another phase alone
 		ready.Version = c.Kubernetes
 	}
 	t := plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: leave.MaintenancePhase, Part: "return-" + h.Name, Lane: nodeLane(h), Steps: step.List{
 		ready,
-		step.Cordon{As: as, Node: h.Name, Temporary: true},
-		step.Settled{As: as, Except: u.Unsettled, Timeout: 5 * time.Minute},
+		apistep.Cordon{As: as, Node: h.Name, Temporary: true},
+		apistep.Settled{As: as, Except: u.Unsettled, Timeout: 5 * time.Minute},
 	}}
 	for _, other := range tasks {
 		if other.Host == h.Name && other.Lane != "" {

@@ -16,6 +16,8 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -49,14 +51,14 @@ func (d diarist) Apply(_ context.Context, steps step.List, check bool, each func
 			d.lines = append(d.lines, d.host+" "+s.Name)
 		case step.Together: // the API server keeps its version there
 			d.lines = append(d.lines, d.host+" "+s.Units[0].Name)
-		case step.Backup:
+		case etcdstep.Backup:
 			d.lines = append(d.lines, "tested backup")
-		case step.Drain:
+		case apistep.Drain:
 			d.lines = append(d.lines, s.Node+" drained")
-		case step.Rollout:
+		case apistep.Rollout:
 			d.lines = append(d.lines, "rollout of "+s.Name)
-		case step.Settled:
-			d.lines = append(d.lines, steps[i-1].(step.Cordon).Node+" returned")
+		case apistep.Settled:
+			d.lines = append(d.lines, steps[i-1].(apistep.Cordon).Node+" returned")
 		}
 		d.mu.Unlock()
 	}
@@ -170,7 +172,7 @@ func TestUpgradeWithoutDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, task := range p.Tasks {
-		if slices.ContainsFunc(task.Steps, func(s step.Step) bool { _, is := s.(step.Drain); return is }) {
+		if slices.ContainsFunc(task.Steps, func(s step.Step) bool { _, is := s.(apistep.Drain); return is }) {
 			t.Errorf("%s drains", task.ID())
 		}
 	}
@@ -193,11 +195,11 @@ func (n *nodes) Apply(_ context.Context, steps step.List, check bool, each func(
 		e := step.Event{Index: i, Text: s.String(), State: step.Changed}
 		_, e.Restarts = s.(step.Restarter)
 		switch s := s.(type) {
-		case step.Cordon:
+		case apistep.Cordon:
 			if !check {
 				n.cordoned[s.Node] = s.On
 			}
-		case step.Drain:
+		case apistep.Drain:
 			e.Restarts = !n.cordoned[s.Node] || n.pods[s.Node]
 			if !check && n.pods[s.Node] && !n.evict(s.Node) {
 				e.State, e.Cause = step.Failed, "no other node takes the pods of "+s.Node
@@ -231,7 +233,7 @@ func TestDeadKubeletGetsNoPods(t *testing.T) {
 	returned := map[string]bool{}
 	for _, task := range (all.Upgrade{Nodes: nodes, Drained: nodes, Older: true}).Order(c, whole(t, c)).Tasks {
 		for _, s := range task.Steps {
-			if cordon, is := s.(step.Cordon); is && task.Part == "backup" {
+			if cordon, is := s.(apistep.Cordon); is && task.Part == "backup" {
 				returned[cordon.Node] = true
 			}
 		}
@@ -316,10 +318,10 @@ func TestUpgradeWaitsForVersions(t *testing.T) {
 		var got []string
 		for _, task := range (all.Upgrade{Nodes: nodes}).Order(c, whole(t, c)).Tasks {
 			for _, s := range task.Steps {
-				if r, is := s.(step.Ready); is && r.Version == c.Kubernetes && task.Lane != "" {
+				if r, is := s.(apistep.Ready); is && r.Version == c.Kubernetes && task.Lane != "" {
 					got = append(got, "API server of "+task.Host)
 				}
-				if n, is := s.(step.NodeReady); is && n.Version == c.Kubernetes && task.Lane != "" {
+				if n, is := s.(apistep.NodeReady); is && n.Version == c.Kubernetes && task.Lane != "" {
 					got = append(got, n.Node)
 				}
 			}
@@ -338,7 +340,7 @@ func TestUpgradeUncordonsLast(t *testing.T) {
 		c, nodes := running(t, lines)
 		for _, task := range (all.Upgrade{Nodes: nodes, Drained: nodes}).Order(c, whole(t, c)).Tasks {
 			for _, s := range task.Steps {
-				if cordon, is := s.(step.Cordon); is && !cordon.On && task.Phase != all.UpgradePhase && task.Part != "return-"+cordon.Node {
+				if cordon, is := s.(apistep.Cordon); is && !cordon.On && task.Phase != all.UpgradePhase && task.Part != "return-"+cordon.Node {
 					t.Errorf("%s: %s uncordons %s", name, task.ID(), cordon.Node)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/backupcopy/replica"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/balancer"
@@ -46,7 +47,7 @@ func (p Phase) replicas(c phases.Cluster, hosts []inventory.Host) ([]plan.Task, 
 			t.Steps = steps
 			t.Needs = []plan.ID{balancer.Task(h.Name)}
 		case c.Facts[h.Name].Replicates:
-			t.Steps = step.List{step.Stopped{Unit: templates.ReplicaTimer}, step.Absent{Path: templates.ReplicaConfigPath}}
+			t.Steps = step.List{hoststep.Stopped{Unit: templates.ReplicaTimer}, step.Absent{Path: templates.ReplicaConfigPath}}
 		default:
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -51,7 +52,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := append(step.List{step.User{Name: templates.BalancerUser}, c.Leaf(pki.Balancer(h.Name), templates.BalancerUser)}, files...)
+	steps := append(step.List{hoststep.User{Name: templates.BalancerUser}, c.Leaf(pki.Balancer(h.Name), templates.BalancerUser)}, files...)
 	return []plan.Task{{
 		Host: h.Name, Phase: p.Name(), Steps: append(steps, units.Balancer().Step()), Needs: []plan.ID{cert.Task(h.Name)},
 	}}, nil

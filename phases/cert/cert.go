@@ -14,6 +14,8 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
@@ -78,7 +80,7 @@ func folders() step.List {
 func users() step.List {
 	var steps step.List
 	for _, name := range []string{templates.KubeUser, templates.ControllersUser, templates.SchedulerUser, templates.ApproverUser} {
-		steps = append(steps, step.User{Name: name})
+		steps = append(steps, hoststep.User{Name: name})
 	}
 	return steps
 }
@@ -126,18 +128,18 @@ func leaves(c phases.Cluster, h inventory.Host) (step.List, error) {
 	isControlPlane := h.Has(inventory.ControlPlane)
 	trust := func(ca pki.CA) {
 		if !isControlPlane { // which has the CA itself
-			steps = append(steps, step.Trust{CA: ca, Path: phases.PKI(ca.CertFile())})
+			steps = append(steps, certstep.Trust{CA: ca, Path: phases.PKI(ca.CertFile())})
 		}
 	}
 	if h.Has(inventory.Etcd) {
 		trust(pki.Etcd)
-		steps = append(steps, step.User{Name: templates.EtcdUser},
+		steps = append(steps, hoststep.User{Name: templates.EtcdUser},
 			c.Leaf(pki.EtcdServer(h.Name, h.Address), templates.EtcdUser),
 			c.Leaf(pki.EtcdPeer(h.Name, h.Address), templates.EtcdUser),
 			c.Leaf(pki.EtcdHealthClient(h.Name), templates.EtcdUser))
 	}
 	if isControlPlane && c.OwnEvents() && !h.Has(inventory.Etcd) { // the etcd for Events uses that of a member
-		steps = append(steps, step.User{Name: templates.EtcdUser}, c.Leaf(pki.EtcdServer(h.Name, h.Address), templates.EtcdUser))
+		steps = append(steps, hoststep.User{Name: templates.EtcdUser}, c.Leaf(pki.EtcdServer(h.Name, h.Address), templates.EtcdUser))
 	}
 	if isControlPlane {
 		control, err := controlPlane(c, h)
@@ -188,7 +190,7 @@ func controlPlane(c phases.Cluster, h inventory.Host) (step.List, error) {
 		steps = append(steps, c.Leaf(r, templates.KubeUser))
 	}
 	if c.Network.CNI == inventory.UnderlayCNI {
-		steps = append(steps, step.User{Name: templates.AddressesUser}, c.Leaf(pki.Addresses(), templates.AddressesUser))
+		steps = append(steps, hoststep.User{Name: templates.AddressesUser}, c.Leaf(pki.Addresses(), templates.AddressesUser))
 	}
 	return append(steps,
 		c.Leaf(pki.ControllerManager(), templates.ControllersUser), c.Leaf(pki.Scheduler(), templates.SchedulerUser),

@@ -7,23 +7,23 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/pki"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/plan"
 )
 
 // requests are the certificates of a plan by host and file.
-func requests(t *testing.T, lines ...string) map[string]step.Certificate {
+func requests(t *testing.T, lines ...string) map[string]certstep.Certificate {
 	t.Helper()
 	tasks, err := cert.Phase{}.Plan(phasestest.Cluster(t, lines...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := map[string]step.Certificate{}
+	all := map[string]certstep.Certificate{}
 	for _, task := range tasks {
 		for _, s := range task.Steps {
-			if c, ok := s.(step.Certificate); ok {
+			if c, ok := s.(certstep.Certificate); ok {
 				all[task.Host+":"+c.CertPath] = c
 			}
 		}
@@ -84,7 +84,7 @@ func TestKeysAreWhereTheyAreUsed(t *testing.T) {
 	for _, task := range tasks {
 		for _, s := range task.Steps {
 			switch s.(type) {
-			case step.Authority, step.SigningKey:
+			case certstep.Authority, certstep.SigningKey:
 				if task.ID() != plan.ID("cp-1/cert/authorities") {
 					t.Errorf("%s: %s", task.ID(), s)
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/internal/credentials/secret"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/phases"
 )
 
@@ -23,7 +24,7 @@ func withOwnCA(c phases.Cluster, steps step.List) (step.List, error) {
 		return steps, nil
 	}
 	for i, s := range steps {
-		a, _ := s.(step.Authority)
+		a, _ := s.(certstep.Authority)
 		if a.CA != pki.Kubernetes && a.CA != pki.Kubernetes.Of(pki.New) {
 			continue
 		}
@@ -64,7 +65,7 @@ func privateKey(file secret.Text) secret.Text {
 	return ""
 }
 
-func checkCA(c phases.Cluster, a step.Authority) error {
+func checkCA(c phases.Cluster, a certstep.Authority) error {
 	_, chain := c.OwnCA()
 	for _, h := range c.ControlPlanes() {
 		request, err := apiServer(c, h)

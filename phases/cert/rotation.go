@@ -5,6 +5,8 @@ package cert
 import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -27,7 +29,7 @@ func replaced(c phases.Cluster, h inventory.Host) step.List {
 		steps = append(steps, generations(c, h, ca)...)
 	}
 	for _, ca := range c.CARotation.CAs {
-		current := step.CurrentCA{
+		current := certstep.CurrentCA{
 			CA: ca, Trust: c.CARotation.Trust, Sign: c.Signs(h.Name, ca), Owner: ownerOf(ca), Restart: readers(ca),
 		}
 		switch {
@@ -35,7 +37,7 @@ func replaced(c phases.Cluster, h inventory.Host) step.List {
 		case !c.ReadsCAsAgain():
 			current.RestartToTrust = []string{templates.APIServerService}
 		case c.CARotation.Sign[ca] != "":
-			steps = append(steps, step.CALoaded{CA: ca, Sign: c.CARotation.Sign[ca]})
+			steps = append(steps, certstep.CALoaded{CA: ca, Sign: c.CARotation.Sign[ca]})
 		}
 		steps = append(steps, current)
 	}
@@ -59,13 +61,13 @@ func generations(c phases.Cluster, h inventory.Host, ca pki.CA) step.List {
 	var steps step.List
 	if !has {
 		steps = step.List{
-			step.Copied{From: phases.PKI(ca.CertFile()), To: phases.PKI(former.CertFile())},
-			step.Copied{From: phases.PKI(ca.KeyFile()), To: phases.PKI(former.KeyFile())},
+			etcdstep.Copied{From: phases.PKI(ca.CertFile()), To: phases.PKI(former.CertFile())},
+			etcdstep.Copied{From: phases.PKI(ca.KeyFile()), To: phases.PKI(former.KeyFile())},
 		}
 	}
 	steps = append(steps, created(former, ""), created(next, c.CARotation.Algorithm))
 	if ca != pki.ServiceAccounts {
-		steps = append(steps, step.BridgeCertificate{CA: ca})
+		steps = append(steps, certstep.BridgeCertificate{CA: ca})
 	}
 	return steps
 }
@@ -75,14 +77,14 @@ func generations(c phases.Cluster, h inventory.Host, ca pki.CA) step.List {
 func created(ca pki.CA, algorithm pki.Algorithm) step.Step {
 	cert, key, owner := phases.PKI(ca.CertFile()), phases.PKI(ca.KeyFile()), ownerOf(ca.Base())
 	if ca.Base() == pki.ServiceAccounts {
-		return step.SigningKey{PrivatePath: key, PublicPath: cert, Owner: owner, Algorithm: algorithm}
+		return certstep.SigningKey{PrivatePath: key, PublicPath: cert, Owner: owner, Algorithm: algorithm}
 	}
-	return step.Authority{CA: ca, CertPath: cert, KeyPath: key, Owner: owner, Algorithm: algorithm}
+	return certstep.Authority{CA: ca, CertPath: cert, KeyPath: key, Owner: owner, Algorithm: algorithm}
 }
 
 // shared returns the step that copies a CA from another control plane.
 func shared(ca pki.CA) step.Step {
-	return step.SharedKey{CA: ca, CertPath: phases.PKI(ca.CertFile()), KeyPath: phases.PKI(ca.KeyFile()), Owner: ownerOf(ca.Base())}
+	return certstep.SharedKey{CA: ca, CertPath: phases.PKI(ca.CertFile()), KeyPath: phases.PKI(ca.KeyFile()), Owner: ownerOf(ca.Base())}
 }
 
 // readers are the units that read the key of a CA only when they start, apart from the
@@ -101,7 +103,7 @@ func readers(ca pki.CA) []string {
 // delete the other one.
 func Retire(c phases.Cluster) []plan.Task {
 	published := plan.Task{
-		Host: c.ControlPlane().Name, Phase: Phase{}.Name(), Part: "published", Steps: step.List{step.PublishedCAs{As: c.AsAdmin()}},
+		Host: c.ControlPlane().Name, Phase: Phase{}.Name(), Part: "published", Steps: step.List{certstep.PublishedCAs{As: c.AsAdmin()}},
 	}
 	tasks := []plan.Task{published}
 	for _, h := range c.ControlPlanes() {

@@ -20,6 +20,8 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -80,14 +82,14 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	// must run before.
 	ready := plan.Task{
 		Host: h.Name, Phase: p.Name(), Part: "ready",
-		Steps: step.List{step.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", Timeout: 6 * time.Minute}},
+		Steps: step.List{apistep.NodeReady{As: c.AsKubelet(), Node: h.Name, Condition: "Ready", Timeout: 6 * time.Minute}},
 		Needs: []plan.ID{run.ID(), proxier.Task(h.Name)},
 	}
 	if c.Network.InstalledLater() {
-		ready.Steps = step.List{step.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute}}
+		ready.Steps = step.List{apistep.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute}}
 	}
 	if c.Network.CNI != inventory.CustomCNI {
-		ready.Steps = append(ready.Steps, step.NoStrayPods{Timeout: 6 * time.Minute})
+		ready.Steps = append(ready.Steps, hoststep.NoStrayPods{Timeout: 6 * time.Minute})
 	}
 	if len(c.Network.Manifests) > 0 {
 		ready.Needs = append(ready.Needs, applied(c))

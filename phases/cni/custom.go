@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/internal/kube/objects"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/plan"
@@ -26,7 +26,7 @@ func (p Phase) manifests(c phases.Cluster) (plan.Task, error) {
 			return plan.Task{}, fmt.Errorf("%s: %w", file.Path, err)
 		}
 		for _, o := range all {
-			task.Steps = append(c.Admit(task.Steps, o), step.Manifest{
+			task.Steps = append(c.Admit(task.Steps, o), manifeststep.Manifest{
 				As: c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, YAML: o.YAML, Private: file.Private,
 			})
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/revocations"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/templates"
@@ -87,7 +88,7 @@ func writeShards(c phases.Cluster, shards map[string]map[string]string) step.Lis
 	const empty = `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "` + addons.RevocationsName + `"}}`
 	steps := step.List{step.Object{As: c.AsAdmin(), Path: configMaps, Name: addons.RevocationsName, YAML: empty}}
 	for _, name := range slices.Sorted(maps.Keys(shards)) {
-		steps = append(steps, step.Entries{
+		steps = append(steps, apistep.Entries{
 			As: c.AsAdmin(), Path: configMaps, Name: name, Data: shards[name], Drop: expired[name], Labels: map[string]string{revocations.Label: "true"},
 		})
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -212,7 +214,7 @@ func apiServer(c phases.Cluster, h inventory.Host) (step.List, error) {
 	before, after := admitWorkloads(c, h)
 	steps := append(slices.Concat(before, authorization, use),
 		units.APIServer().Step(),
-		step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
+		apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute},
 	)
 	return slices.Concat(steps, nothingRevoked(c, h), after), nil
 }
@@ -260,7 +262,7 @@ func controllers(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if chain != "" { // the other CAs in the file are inputs already
 		run.Inputs = append(run.Inputs, templates.PodCAsPath)
 	}
-	return append(programs.Use, kubeconfig, step.PodCAs{Chain: chain}, unit, run), nil
+	return append(programs.Use, kubeconfig, certstep.PodCAs{Chain: chain}, unit, run), nil
 }
 
 func controllerManagerUnit(c phases.Cluster, h inventory.Host) templates.ControllerManagerUnit {

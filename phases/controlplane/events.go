@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -25,7 +26,7 @@ func withEvents(c phases.Cluster, h inventory.Host, api plan.Task) ([]plan.Task,
 			return []plan.Task{api}, nil
 		}
 		// The unit's file is the last one, as the next run knows by it that something is left.
-		events.Steps = step.List{step.Stopped{Unit: templates.EventsService}, step.Absent{Path: templates.EventsDataDir, Whole: true}, step.Absent{Path: path}}
+		events.Steps = step.List{hoststep.Stopped{Unit: templates.EventsService}, step.Absent{Path: templates.EventsDataDir, Whole: true}, step.Absent{Path: path}}
 		events.Part, events.Needs = "no-events", []plan.ID{api.ID()}
 		return []plan.Task{api, events}, nil
 	}

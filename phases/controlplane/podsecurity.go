@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -16,7 +17,7 @@ func admitWorkloads(c phases.Cluster, h inventory.Host) (before, after step.List
 	if !c.PodSecurity.LabelsNamespaces() {
 		return nil, nil
 	}
-	f, admit := c.Facts[h.Name], step.List{step.WorkloadsAdmitted{As: c.AsAdmin()}}
+	f, admit := c.Facts[h.Name], step.List{manifeststep.WorkloadsAdmitted{As: c.AsAdmin()}}
 	if f.Kubeadm != nil && f.APIServer.Version == "" { // kubeadm's API server has no certificate for the loopback address
 		return nil, admit
 	}

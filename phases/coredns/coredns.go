@@ -11,6 +11,8 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cni"
 	"github.com/muster-project/muster/phases/runtime"
@@ -61,8 +63,8 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	answers := plan.Task{
 		Host: c.ControlPlane().Name, Phase: p.Name(), Part: "answers",
 		Steps: step.List{
-			step.Rollout{As: c.AsAdmin(), Namespace: "kube-system", Name: "coredns", Min: 1, Timeout: 6 * time.Minute},
-			step.Resolves{
+			apistep.Rollout{As: c.AsAdmin(), Namespace: "kube-system", Name: "coredns", Min: 1, Timeout: 6 * time.Minute},
+			apistep.Resolves{
 				As: c.AsAdmin(), Server: netip.AddrPortFrom(dns[0], 53), Name: "kubernetes.default.svc." + c.Network.Domain + ".", Timeout: 3 * time.Minute,
 			},
 		},
@@ -98,7 +100,7 @@ func (p Phase) followNameServers(c phases.Cluster) []plan.Task {
 	var tasks []plan.Task
 	for _, h := range c.Nodes() {
 		if c.Facts[h.Name].KubeletRuns {
-			steps := step.List{step.CurrentNameServers{As: c.AsKubelet()}}
+			steps := step.List{hoststep.CurrentNameServers{As: c.AsKubelet()}}
 			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "name-servers", Steps: steps, Needs: []plan.ID{Works(c)}})
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -189,7 +191,7 @@ func Spared(c phases.Cluster, h inventory.Host) step.List {
 	if !c.Facts[h.Name].Member || slices.Contains(c.Down, h.Name) || len(c.WithRole(inventory.Etcd)) < 3 {
 		return nil
 	}
-	return step.List{step.QuorumWithout{Member: h.Name, Before: units.Etcd().Step(), Timeout: 3 * time.Minute}}
+	return step.List{etcdstep.QuorumWithout{Member: h.Name, Before: units.Etcd().Step(), Timeout: 3 * time.Minute}}
 }
 
 // run returns the step that starts or restarts a member. Requests to the API server of the same
@@ -208,15 +210,15 @@ func run(c phases.Cluster, h inventory.Host) step.Step {
 // Healthy waits until the member of a host serves. /readyz fails for a learner, /health while an
 // alarm is raised (etcd, server/etcdserver/api/etcdhttp/health.go). That about space must not stop
 // the run that raises the quota, one member after the other.
-func Healthy() step.Healthy {
+func Healthy() apistep.Healthy {
 	check := command("health")
 	check.URLs = []string{etcd.DefaultMetricsURL + "/readyz", etcd.DefaultMetricsURL + "/health?exclude=" + etcd.NoSpace}
 	return check
 }
 
 // command waits for a command of muster-etcd to succeed.
-func command(name string) step.Healthy {
-	return step.Healthy{
+func command(name string) apistep.Healthy {
+	return apistep.Healthy{
 		Argv: []string{templates.BinDir + "/muster-etcd", name, "--config", templates.EtcdConfigPath},
 		Unit: templates.EtcdService, Timeout: 3 * time.Minute,
 	}

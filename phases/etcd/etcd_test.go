@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	config "github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/etcd"
@@ -70,7 +71,7 @@ func TestMembersThatDoNotRunComeFirst(t *testing.T) {
 			if got := strings.Join(waits, " "); got != test.want[host] {
 				t.Errorf("with %v running, %s waits for %q, want %q", test.running, host, got, test.want[host])
 			}
-			if last, ok := task.Steps[len(task.Steps)-1].(step.Healthy); !ok {
+			if last, ok := task.Steps[len(task.Steps)-1].(apistep.Healthy); !ok {
 				t.Errorf("%s ends with %v, not with a healthy member", host, last)
 			}
 		}

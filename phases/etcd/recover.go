@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -25,15 +27,15 @@ func Recover(c phases.Cluster, h inventory.Host, alone bool) (plan.Task, error) 
 			return t, err
 		}
 		t.Steps = append(slices.Concat(programs.Stage, programs.Use),
-			step.MemberAlone{WhatIf: true},
-			step.Stopped{Unit: templates.APIServerService},
-			step.Stopped{Unit: templates.EtcdService},
-			step.MemberAlone{},
+			etcdstep.MemberAlone{WhatIf: true},
+			hoststep.Stopped{Unit: templates.APIServerService},
+			hoststep.Stopped{Unit: templates.EtcdService},
+			etcdstep.MemberAlone{},
 		)
 	}
 	t.Steps = append(t.Steps, units.Etcd().Step(), Healthy())
 	if h.Has(inventory.ControlPlane) {
-		t.Steps = append(t.Steps, units.APIServer().Step(), step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
+		t.Steps = append(t.Steps, units.APIServer().Step(), apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
 	}
 	return t, nil
 }

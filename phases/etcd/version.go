@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -92,7 +93,7 @@ func (g Change) restart(c phases.Cluster, h inventory.Host, programs phases.Prog
 	}
 	t.Steps = append(t.Steps, run(c, h), Healthy())
 	if c.Facts[h.Name].Serves && !slices.Contains(g.Down, h.Name) {
-		t.Steps = append(t.Steps, step.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
+		t.Steps = append(t.Steps, apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: 6 * time.Minute})
 	}
 	return t
 }

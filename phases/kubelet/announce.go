@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -31,7 +32,7 @@ const manyHosts = 10
 // AnnounceTogether returns the plan with one task in place of those that announce its hosts, if these are many. Each
 // would receive the entries of all, and their writes would conflict with each other's checks.
 func AnnounceTogether(c phases.Cluster, p plan.Plan) plan.Plan {
-	entries := step.Entries{As: c.AsAdmin(), Path: configMaps, Name: hostsMap, Data: map[string]string{}}
+	entries := apistep.Entries{As: c.AsAdmin(), Path: configMaps, Name: hostsMap, Data: map[string]string{}}
 	all := plan.Task{Host: c.ControlPlane().Name, Phase: Phase{}.Name(), Part: "announce", Steps: step.List{entries}}
 	replaced, first := map[plan.ID]bool{}, 0
 	for i, t := range slices.Backward(p.Tasks) {

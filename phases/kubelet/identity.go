@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/cert"
@@ -16,12 +17,12 @@ import (
 
 // Fingerprints notes the certificates by which the API servers know the host. Once it
 // is dead and another machine has its name, they are refused.
-func Fingerprints(c phases.Cluster, h inventory.Host) step.Fingerprints {
+func Fingerprints(c phases.Cluster, h inventory.Host) certstep.Fingerprints {
 	certs := []string{step.KubeletClientCert}
 	for _, r := range []pki.Request{pki.Flannel(h.Name), pki.Proxier(h.Name), pki.Balancer(h.Name)} {
 		certs = append(certs, phases.PKI(r.CertFile()))
 	}
-	return step.Fingerprints{As: c.AsKubelet(), Node: h.Name, Certs: certs}
+	return certstep.Fingerprints{As: c.AsKubelet(), Node: h.Name, Certs: certs}
 }
 
 // accept returns a task for each control plane if the host joins under a name that the

@@ -19,6 +19,8 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -96,11 +98,11 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	}
 	serves := plan.Task{
 		Host: h.Name, Phase: p.Name(), Part: "serving", Needs: []plan.ID{join.ID()},
-		Steps: step.List{step.Serves{CAPath: phases.PKI(pki.KubeletServing.CertFile()), Issuer: c.Issuer(pki.KubeletServing), Timeout: 6 * time.Minute}},
+		Steps: step.List{certstep.Serves{CAPath: phases.PKI(pki.KubeletServing.CertFile()), Issuer: c.Issuer(pki.KubeletServing), Timeout: 6 * time.Minute}},
 	}
 	labels := plan.Task{
 		Host: cp, For: h.Name, Phase: p.Name(), Part: "label-" + h.Name, Needs: []plan.ID{join.ID()},
-		Steps: step.List{label, keepTaints(c, h), step.Cordon{As: c.AsAdmin(), Node: h.Name, Temporary: true}},
+		Steps: step.List{label, keepTaints(c, h), apistep.Cordon{As: c.AsAdmin(), Node: h.Name, Temporary: true}},
 	}
 	accepted, err := accept(c, h)
 	for _, t := range accepted {
@@ -132,11 +134,11 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		steps = append(steps, step.Directory{Path: templates.KubeletDir + "/pods", Mode: 0o750})
 	}
 	steps = append(append(steps, files...),
-		step.Identity{Request: c.Valid(pki.Kubelet(h.Name)), Server: phases.AnyServer(), CAPath: ca, Config: templates.KubeletConf, Issuer: c.Issuer(pki.Kubernetes)},
-		step.ServingFrom{CAPath: serving, Issuer: c.Issuer(pki.KubeletServing)},
+		certstep.Identity{Request: c.Valid(pki.Kubelet(h.Name)), Server: phases.AnyServer(), CAPath: ca, Config: templates.KubeletConf, Issuer: c.Issuer(pki.Kubernetes)},
+		certstep.ServingFrom{CAPath: serving, Issuer: c.Issuer(pki.KubeletServing)},
 	)
 	return append(append(steps, c.Start(h, units.Kubelet())...),
-		step.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute},
+		apistep.NodeReady{As: c.AsKubelet(), Node: h.Name, Timeout: 6 * time.Minute},
 		Fingerprints(c, h),
 	), nil
 }
@@ -155,12 +157,12 @@ func taints(h inventory.Host) []templates.Taint {
 
 // keepTaints makes later changes of the file's taints; the kubelet gives them
 // only when it registers.
-func keepTaints(c phases.Cluster, h inventory.Host) step.Taints {
-	all := []step.Taint{}
+func keepTaints(c phases.Cluster, h inventory.Host) apistep.Taints {
+	all := []apistep.Taint{}
 	for _, t := range taints(h) {
-		all = append(all, step.Taint(t))
+		all = append(all, apistep.Taint(t))
 	}
-	return step.Taints{As: c.AsAdmin(), Node: h.Name, Taints: all}
+	return apistep.Taints{As: c.AsAdmin(), Node: h.Name, Taints: all}
 }
 
 // object is what the two objects of this phase have; encoded it is a patch for

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
@@ -30,7 +31,7 @@ func TestServingCertificatesAreCarriedOver(t *testing.T) {
 	for _, host := range []string{"cp-1", "w-1", "w-2"} {
 		i := slices.IndexFunc(tasks, func(task plan.Task) bool { return task.ID() == kubelet.Task(host) })
 		task := tasks[i]
-		removed := slices.Index(task.Steps, step.Step(step.ServingFrom{CAPath: ca}))
+		removed := slices.Index(task.Steps, step.Step(certstep.ServingFrom{CAPath: ca}))
 		started := slices.IndexFunc(task.Steps, func(s step.Step) bool {
 			u, ok := s.(step.Unit)
 			return ok && u.Name == templates.KubeletService && slices.Contains(u.Inputs, ca)

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -83,8 +84,8 @@ func stage(c phases.Cluster, h inventory.Host, programs phases.Programs) (step.L
 	// another one (cmd/kubelet/app/server.go, run), before it changes anything.
 	const file = "kubelet.yaml"
 	args := append(templates.Extra{FeatureGates: gates(config.Fields)}.Args(), extra(c, h).Args()...)
-	args = append(args, "--config="+step.CheckDir+"/"+file, "--exit-on-lock-contention")
-	return append(programs.Stage, step.Accepted{
+	args = append(args, "--config="+hoststep.CheckDir+"/"+file, "--exit-on-lock-contention")
+	return append(programs.Stage, hoststep.Accepted{
 		Name: inventory.Kubelet, Settings: args, Argv: programs.Argv(inventory.Kubelet, args...), Files: map[string]string{file: string(text)}, Ends: "no lock file specified",
 	}), nil
 }

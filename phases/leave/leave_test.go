@@ -11,7 +11,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/pki"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
@@ -107,7 +108,7 @@ func TestRemoveRunsOnHostsThatStay(t *testing.T) {
 	for _, task := range tasks {
 		for _, s := range task.Steps {
 			switch s.(type) {
-			case step.Cordon, step.Drain, step.MemberAbsent, step.NodeAbsent:
+			case apistep.Cordon, apistep.Drain, etcdstep.MemberAbsent, apistep.NodeAbsent:
 				if task.Host != "cp-2" {
 					t.Errorf("%s: %s", task.ID(), s)
 				}

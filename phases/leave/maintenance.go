@@ -7,6 +7,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -30,7 +32,7 @@ func BeginMaintenance(c phases.Cluster, h inventory.Host, d Drain) []plan.Task {
 	}
 	if h.Has(inventory.Etcd) {
 		tasks = append(tasks, plan.Task{
-			Host: h.Name, Phase: MaintenancePhase, Steps: step.List{step.NotLeader{Member: h.Name}}, Needs: drained,
+			Host: h.Name, Phase: MaintenancePhase, Steps: step.List{etcdstep.NotLeader{Member: h.Name}}, Needs: drained,
 		})
 	}
 	return tasks
@@ -41,8 +43,8 @@ func BeginMaintenance(c phases.Cluster, h inventory.Host, d Drain) []plan.Task {
 func DrainNode(c phases.Cluster, h inventory.Host, d Drain, temporary bool) plan.Task {
 	as := c.AsAdmin()
 	return plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "drain-" + h.Name, Steps: step.List{
-		step.Cordon{As: as, Node: h.Name, On: true, Temporary: temporary},
-		step.Drain{As: as, Node: h.Name, Timeout: d.Timeout, DeleteLocalData: d.DeleteLocalData, DeleteUnmanaged: d.DeleteUnmanaged, Elsewhere: temporary},
+		apistep.Cordon{As: as, Node: h.Name, On: true, Temporary: temporary},
+		apistep.Drain{As: as, Node: h.Name, Timeout: d.Timeout, DeleteLocalData: d.DeleteLocalData, DeleteUnmanaged: d.DeleteUnmanaged, Elsewhere: temporary},
 	}}
 }
 
@@ -58,8 +60,8 @@ func TakeOutOfService(c phases.Cluster, h inventory.Host) []plan.Task {
 // outOfService are the steps for a machine that is off.
 func outOfService(as host.Credentials, node string) step.List {
 	return step.List{
-		step.OutOfService{As: as, Node: node, On: true, Timeout: nodeTimeout},
-		step.VolumesDetached{As: as, Node: node, Timeout: nodeTimeout},
+		apistep.OutOfService{As: as, Node: node, On: true, Timeout: nodeTimeout},
+		apistep.VolumesDetached{As: as, Node: node, Timeout: nodeTimeout},
 	}
 }
 
@@ -70,8 +72,8 @@ func EndMaintenance(c phases.Cluster, h inventory.Host) []plan.Task {
 	}
 	as := c.AsAdmin()
 	return []plan.Task{{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "return-" + h.Name, Steps: step.List{
-		step.OutOfService{As: as, Node: h.Name},
-		step.NodeReady{As: as, Node: h.Name, Condition: "Ready", Timeout: returnTimeout},
-		step.Cordon{As: as, Node: h.Name},
+		apistep.OutOfService{As: as, Node: h.Name},
+		apistep.NodeReady{As: as, Node: h.Name, Condition: "Ready", Timeout: returnTimeout},
+		apistep.Cordon{As: as, Node: h.Name},
 	}}}
 }

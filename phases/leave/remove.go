@@ -9,6 +9,10 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -60,7 +64,7 @@ func Remove(c phases.Cluster, hosts []Host, d Drain) ([]plan.Task, error) {
 	}
 	for _, h := range hosts { // of all, or pods would move from one to the next
 		if !h.Dead {
-			r.cordons = append(r.cordons, step.Cordon{As: c.AsAdmin(), Node: h.Name, On: true, Temporary: true})
+			r.cordons = append(r.cordons, apistep.Cordon{As: c.AsAdmin(), Node: h.Name, On: true, Temporary: true})
 		}
 	}
 	for _, h := range hosts {
@@ -101,24 +105,24 @@ func (r *removal) host(h Host) error {
 	}
 	api, as := r.cluster.ControlPlane().Name, r.cluster.AsAdmin()
 	if len(r.checked) > 0 {
-		add(api, "volumes", step.List{step.NoLocalVolumes{As: as, Nodes: r.checked}})
+		add(api, "volumes", step.List{manifeststep.NoLocalVolumes{As: as, Nodes: r.checked}})
 	}
 	if h.maybeMember() {
-		add(r.memberHost(), "quorum", step.List{step.MemberAbsent{Member: h.Name, WhatIf: true}}, r.member...)
+		add(r.memberHost(), "quorum", step.List{etcdstep.MemberAbsent{Member: h.Name, WhatIf: true}}, r.member...)
 	}
 	switch {
 	case h.Dead || h.Stopped:
 		add(api, "off", outOfService(as, h.Name))
 	case r.drain.Timeout > 0:
-		add(api, "drain", append(slices.Clip(r.cordons), step.Drain{
+		add(api, "drain", append(slices.Clip(r.cordons), apistep.Drain{
 			As: as, Node: h.Name, Timeout: r.drain.Timeout, DeleteLocalData: r.drain.DeleteLocalData, DeleteUnmanaged: r.drain.DeleteUnmanaged,
-		}, step.VolumesDetached{As: as, Node: h.Name, Timeout: nodeTimeout}))
+		}, apistep.VolumesDetached{As: as, Node: h.Name, Timeout: nodeTimeout}))
 	}
 	if h.maybeMember() {
 		if !h.Dead && h.Has(inventory.ControlPlane) {
 			add(h.Name, "servers", stopServers())
 		}
-		add(r.memberHost(), "member", step.List{step.MemberAbsent{Member: h.Name}})
+		add(r.memberHost(), "member", step.List{etcdstep.MemberAbsent{Member: h.Name}})
 		r.member = before
 	}
 	switch {
@@ -127,12 +131,12 @@ func (r *removal) host(h Host) error {
 	case !h.Dead:
 		add(h.Name, "", Steps())
 	}
-	gone := slices.Concat(revocation, step.List{step.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
+	gone := slices.Concat(revocation, step.List{apistep.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
 	if r.drain.DeleteLocalData {
-		gone = append(gone, step.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
+		gone = append(gone, manifeststep.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
 	}
 	if !h.Returns {
-		gone = append(gone, step.Entries{As: as, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Drop: []string{h.Name}})
+		gone = append(gone, apistep.Entries{As: as, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Drop: []string{h.Name}})
 	}
 	add(api, "node", gone)
 	r.nodes = append(r.nodes, before...)
@@ -144,7 +148,7 @@ func (r *removal) host(h Host) error {
 func stopServers() step.List {
 	var steps step.List
 	for _, s := range []units.Service{units.VIP(), units.Addresses(), units.Approver(), units.Scheduler(), units.ControllerManager(), units.APIServer()} {
-		steps = append(steps, step.Stopped{Unit: s.Unit})
+		steps = append(steps, hoststep.Stopped{Unit: s.Unit})
 	}
 	return steps
 }

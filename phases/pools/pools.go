@@ -14,6 +14,9 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/certstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -50,7 +53,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		return nil, err
 	}
 	shared := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Part: objectsPart, Needs: []plan.ID{controlplane.Ready(c)}, Steps: step.List{
-		step.Entries{As: c.AsAdmin(), Path: kube.SystemConfigMaps, Name: workerpool.ConfigMap, Data: map[string]string{workerpool.FormatKey: workerpool.Format}},
+		apistep.Entries{As: c.AsAdmin(), Path: kube.SystemConfigMaps, Name: workerpool.ConfigMap, Data: map[string]string{workerpool.FormatKey: workerpool.Format}},
 		AutoscalerSecret(c),
 	}}
 	for _, o := range all {
@@ -70,9 +73,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 func identity() pki.Request { return pki.PodServer(kube.System, workerpool.Program) }
 
 // AutoscalerSecret returns the step for the only client certificate that the service accepts.
-func AutoscalerSecret(c phases.Cluster) step.TLSSecret {
+func AutoscalerSecret(c phases.Cluster) certstep.TLSSecret {
 	r := pki.PodClient(kube.System, workerpool.Autoscaler)
-	return step.TLSSecret{As: c.AsAdmin(), Namespace: kube.System, Name: workerpool.Autoscaler, Request: c.Valid(r), Issuer: c.Issuer(r.CA)}
+	return certstep.TLSSecret{As: c.AsAdmin(), Namespace: kube.System, Name: workerpool.Autoscaler, Request: c.Valid(r), Issuer: c.Issuer(r.CA)}
 }
 
 func service(c phases.Cluster) (step.List, error) {
@@ -122,7 +125,7 @@ func (p Phase) removal(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		steps := step.List{step.Stopped{Unit: workerpool.Unit}, step.NoObject{As: c.AsAdmin(), Path: AutoscalerSecret(c).Collection(), Name: workerpool.Autoscaler}}
+		steps := step.List{hoststep.Stopped{Unit: workerpool.Unit}, step.NoObject{As: c.AsAdmin(), Path: AutoscalerSecret(c).Collection(), Name: workerpool.Autoscaler}}
 		for _, o := range all {
 			steps = append(steps, step.NoObject{As: o.As, Path: o.Path, Name: o.Name})
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
@@ -53,7 +54,7 @@ func TestFixes(t *testing.T) {
 	inv := cluster(host("a", worker), host("b", worker), host("c", worker), host("d", worker))
 	got, busy := Fixes(inv, map[string]facts.Facts{"a": f, "b": ours, "c": fit()})
 	want := map[string]step.List{"a": {
-		step.NoDevice{Name: "cni0"}, step.Aside{Path: "/var/lib/kubelet"},
+		hoststep.NoDevice{Name: "cni0"}, hoststep.Aside{Path: "/var/lib/kubelet"},
 		step.Absent{Path: "/etc/cni/net.d/10-flannel.conflist"}, step.Absent{Path: "/a.conf"},
 	}}
 	if !reflect.DeepEqual(got, want) || len(busy) > 0 {

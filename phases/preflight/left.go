@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 )
@@ -172,11 +173,11 @@ func Fixes(inv inventory.Inventory, all map[string]facts.Facts) (fixes map[strin
 		s := subject{inventory: inv, host: h, facts: f}
 		var steps step.List
 		for _, d := range leftDevices(s) {
-			steps = append(steps, step.NoDevice{Name: d})
+			steps = append(steps, hoststep.NoDevice{Name: d})
 		}
 		for _, d := range inTheWay(s) {
 			if !d.Mount {
-				steps = append(steps, step.Aside{Path: d.Path})
+				steps = append(steps, hoststep.Aside{Path: d.Path})
 			}
 		}
 		for _, path := range cniFiles(s) {

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
@@ -58,7 +59,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		steps = append(steps,
 			step.File{Path: facts.ClusterFile, Mode: 0o644, Data: Mark(c.Inventory, h)},
 			step.Directory{Path: templates.BinDir, Mode: 0o755},
-			step.Searchable{Dir: programsDir},
+			hoststep.Searchable{Dir: programsDir},
 		)
 		if f.System.SELinux { // not ConfigDir: the policy has another type for what services write there
 			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.KubernetesDir}})

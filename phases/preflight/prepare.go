@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -47,7 +48,7 @@ func noTimeService(s subject) string {
 func preparation(c phases.Cluster, h inventory.Host) (step.List, error) {
 	f := c.Facts[h.Name]
 	system, _ := familyOf(f)
-	install := step.Packages{Manager: system.manager(), Names: c.Settings.SetupOf(h).Packages}
+	install := hoststep.Packages{Manager: system.manager(), Names: c.Settings.SetupOf(h).Packages}
 	if install.Manager == "" && len(install.Names) > 0 && f.OS != "" {
 		return nil, fmt.Errorf("%s runs %s, and the key packages needs apt, dnf or zypper: install them by hand, and set the key only for the other hosts", h.Name, f.OS)
 	}
@@ -73,10 +74,10 @@ func preparation(c phases.Cluster, h inventory.Host) (step.List, error) {
 		steps = append(steps, install)
 	}
 	if c.Settings.KubeletOf(h)["failSwapOn"] != false {
-		for _, name := range step.SwapServices() {
+		for _, name := range hoststep.SwapServices() {
 			steps = append(steps, step.Absent{Path: phases.Unit("multi-user.target.wants/" + name)})
 		}
-		steps = append(steps, step.Link{Path: phases.Unit("swap.target"), Target: "/dev/null"}, step.NoSwap{})
+		steps = append(steps, step.Link{Path: phases.Unit("swap.target"), Target: "/dev/null"}, hoststep.NoSwap{})
 	}
 	return steps, nil
 }

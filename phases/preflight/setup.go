@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/templates"
@@ -66,7 +67,7 @@ func mount(c phases.Cluster, h inventory.Host, m templates.BindMount) (step.List
 	}
 	unit, err := phases.File(phases.Unit(m.Unit()), m)
 	return step.List{
-		step.Unshared{Path: m.What, Option: "dataDirs." + program},
+		hoststep.Unshared{Path: m.What, Option: "dataDirs." + program},
 		step.Directory{Path: m.What, Mode: 0o700, Whole: true, Keep: true},
 		step.Directory{Path: m.Where, Mode: 0o700, Whole: true, Keep: true},
 		unit, step.Unit{Name: m.Unit(), Leaves: []string{m.Where}}, // which labels it: Debian's policy allows no mount on that label

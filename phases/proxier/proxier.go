@@ -17,6 +17,8 @@ import (
 
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -104,9 +106,9 @@ func musterProxier(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	// muster-proxier starts when kube-proxy has ended, takes over its connections and removes
 	// its rules, except for those of iptables-legacy, for which its service has no right.
-	steps = append(steps, step.Superseded{Unit: templates.KubeProxyService}, units.Proxier().Step())
+	steps = append(steps, hoststep.Superseded{Unit: templates.KubeProxyService}, units.Proxier().Step())
 	for _, mode := range []string{inventory.IPTables, inventory.IPVS} {
-		steps = append(steps, step.Cleared{Mark: templates.KubeProxyMark(mode), Argv: []string{program, "--clear-kube-proxy"}})
+		steps = append(steps, hoststep.Cleared{Mark: templates.KubeProxyMark(mode), Argv: []string{program, "--clear-kube-proxy"}})
 	}
 	return append(steps, withoutKubeProxy()...), nil
 }
@@ -139,10 +141,10 @@ func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (st
 	}
 	had := c.Installed(h, templates.ProxierService)
 	if had {
-		steps = append(steps, step.Superseded{Unit: templates.ProxierService})
+		steps = append(steps, hoststep.Superseded{Unit: templates.ProxierService})
 	}
 	if had && mode == inventory.IPVS { // both would write the same virtual servers
-		steps = append(steps, step.Cleared{Mark: templates.ProxierStateDir, Argv: []string{program, "--cleanup"}})
+		steps = append(steps, hoststep.Cleared{Mark: templates.ProxierStateDir, Argv: []string{program, "--cleanup"}})
 	}
 	steps = append(steps, units.KubeProxy().Step(), synced(c))
 	if had {
@@ -155,12 +157,12 @@ func kubeProxy(c phases.Cluster, h inventory.Host, programs phases.Programs) (st
 const syncTimeout = 3 * time.Minute
 
 // synced waits until kube-proxy has written its rules. Its health check succeeds before.
-func synced(c phases.Cluster) step.Answers {
+func synced(c phases.Cluster) apistep.Answers {
 	family := "IPv4"
 	if c.Network.Pods[0].Addr().Is6() {
 		family = "IPv6"
 	}
-	return step.Answers{
+	return apistep.Answers{
 		URL: "http://" + templates.ProxyMetrics + "/metrics", Timeout: syncTimeout,
 		Text: `kubeproxy_sync_proxy_rules_last_timestamp_seconds{ip_family="` + family + `"}`,
 	}
@@ -170,7 +172,7 @@ func synced(c phases.Cluster) step.Answers {
 func none(c phases.Cluster, h inventory.Host) step.List {
 	var steps step.List
 	if c.Installed(h, templates.ProxierService) {
-		steps = append(steps, step.Superseded{Unit: templates.ProxierService}, yield())
+		steps = append(steps, hoststep.Superseded{Unit: templates.ProxierService}, yield())
 	}
 	if c.Installed(h, templates.KubeProxyService) {
 		steps = append(steps, leaveModes("")...)
@@ -179,8 +181,8 @@ func none(c phases.Cluster, h inventory.Host) step.List {
 }
 
 // yield removes what muster-proxier has left, once its connections have ended.
-func yield() step.Cleared {
-	return step.Cleared{Mark: templates.ProxierStateDir, Argv: []string{program, "--hand-over"}, Unit: handover}
+func yield() hoststep.Cleared {
+	return hoststep.Cleared{Mark: templates.ProxierStateDir, Argv: []string{program, "--hand-over"}, Unit: handover}
 }
 
 // leaveModes ends kube-proxy if it runs in another mode, and removes the rules of that.
@@ -195,7 +197,7 @@ func leaveModes(stays string) step.List {
 			argv = []string{"nft", "add table ip kube-proxy; delete table ip kube-proxy; add table ip6 kube-proxy; delete table ip6 kube-proxy"}
 		}
 		mark := templates.KubeProxyMark(mode)
-		steps = append(steps, step.Superseded{Unit: templates.KubeProxyService, Mark: mark}, step.Cleared{Mark: mark, Argv: argv})
+		steps = append(steps, hoststep.Superseded{Unit: templates.KubeProxyService, Mark: mark}, hoststep.Cleared{Mark: mark, Argv: argv})
 	}
 	return steps
 }

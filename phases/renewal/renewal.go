@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -85,8 +86,8 @@ func signers(c phases.Cluster) []inventory.Host {
 }
 
 // certificates returns the certificate steps of all phases, by host.
-func certificates(c phases.Cluster) (map[string][]step.Certificate, error) {
-	all := make(map[string][]step.Certificate)
+func certificates(c phases.Cluster) (map[string][]certstep.Certificate, error) {
+	all := make(map[string][]certstep.Certificate)
 	for _, phase := range []phases.Phase{cert.Phase{}, balancer.Phase{}, vip.Phase{}, pools.Phase{}} {
 		tasks, err := phase.Plan(c)
 		if err != nil {
@@ -94,7 +95,7 @@ func certificates(c phases.Cluster) (map[string][]step.Certificate, error) {
 		}
 		for _, t := range tasks {
 			for _, s := range t.Steps {
-				if one, ok := s.(step.Certificate); ok {
+				if one, ok := s.(certstep.Certificate); ok {
 					all[t.Host] = append(all[t.Host], one)
 				}
 			}
@@ -104,7 +105,7 @@ func certificates(c phases.Cluster) (map[string][]step.Certificate, error) {
 }
 
 // host returns the task that starts a host's timer, and its signer.
-func (p Phase) host(c phases.Cluster, h inventory.Host, issued []step.Certificate) (plan.Task, error) {
+func (p Phase) host(c phases.Cluster, h inventory.Host, issued []certstep.Certificate) (plan.Task, error) {
 	task := plan.Task{Host: h.Name, Phase: p.Name(), Needs: []plan.ID{cert.Task(h.Name)}}
 	what, err := renews(c, h, issued)
 	if err != nil {
@@ -134,7 +135,7 @@ func signer(h inventory.Host) netip.AddrPort {
 }
 
 // renews returns the file that lists what a host renews.
-func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step.File, error) {
+func renews(c phases.Cluster, h inventory.Host, issued []certstep.Certificate) (step.File, error) {
 	what := renewal.Plan{Host: h.Name}
 	if !h.Has(inventory.ControlPlane) {
 		for _, other := range c.ControlPlanes() {
@@ -146,7 +147,7 @@ func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step
 		what.Steps = append(what.Steps, one)
 	}
 	for _, s := range units.On(c.Inventory, h) {
-		if slices.ContainsFunc(issued, func(one step.Certificate) bool { return slices.Contains(s.Inputs, one.CertPath) }) {
+		if slices.ContainsFunc(issued, func(one certstep.Certificate) bool { return slices.Contains(s.Inputs, one.CertPath) }) {
 			what.Steps = append(what.Steps, s.Step())
 		}
 	}
@@ -171,7 +172,7 @@ func renews(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step
 }
 
 // entry returns the file by which a signer renews the certificates of a host.
-func entry(c phases.Cluster, h inventory.Host, issued []step.Certificate) (step.File, error) {
+func entry(c phases.Cluster, h inventory.Host, issued []certstep.Certificate) (step.File, error) {
 	what := templates.SignerHost{Since: c.Reused[h.Name]}
 	for _, one := range issued {
 		what.Certificates = append(what.Certificates, one.Request)

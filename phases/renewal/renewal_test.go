@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -68,20 +69,20 @@ func TestEveryCertificateIsRenewed(t *testing.T) {
 	c := phasestest.Cluster(t, lines("api: {vip: 192.0.2.100}", "certificates: {validity: 12m}")...)
 	p := whole(t, c)
 	for _, h := range c.Hosts {
-		var want []step.Certificate
+		var want []certstep.Certificate
 		var requests []pki.Request
 		for _, task := range p.Tasks {
 			for _, s := range task.Steps {
-				if one, ok := s.(step.Certificate); ok && task.Host == h.Name {
+				if one, ok := s.(certstep.Certificate); ok && task.Host == h.Name {
 					want, requests = append(want, one), append(requests, one.Request)
 				}
 			}
 		}
-		var got []step.Certificate
+		var got []certstep.Certificate
 		var units []string
 		for _, s := range decode[renewal.Plan](t, files(p, h.Name)[templates.RenewalPath]).Steps {
 			switch s := s.(type) {
-			case step.Certificate:
+			case certstep.Certificate:
 				got = append(got, s)
 			case step.Unit:
 				units = append(units, s.Name)

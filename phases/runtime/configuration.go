@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-project/muster/internal/credentials/secret"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
@@ -16,7 +17,7 @@ import (
 )
 
 // configuration returns the step that checks containerd's configuration, and those that write it.
-func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs) (check step.ContainerdAccepted, steps step.List, err error) {
+func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs) (check hoststep.ContainerdAccepted, steps step.List, err error) {
 	pause, err := c.Image("pause")
 	if err != nil {
 		return check, nil, err
@@ -30,7 +31,7 @@ func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs)
 	}
 	own := c.Settings.SetupOf(h).Containerd
 	dropIn, err := dropins.Merge(own)
-	check = step.ContainerdAccepted{Program: programs.Argv("containerd")[0], Config: config.Data}
+	check = hoststep.ContainerdAccepted{Program: programs.Argv("containerd")[0], Config: config.Data}
 	if len(own.DropIns)+len(own.Runtimes) > 0 {
 		check.DropIn = secret.Text(dropIn)
 	}

@@ -4,6 +4,8 @@ package runtime
 
 import (
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/etcdstep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/templates"
@@ -17,9 +19,9 @@ func cniDirectory(c phases.Cluster, h inventory.Host) (dir string, steps step.Li
 		return templates.CNIConfDir, nil
 	case f.FormerCNIDir:
 		for _, name := range f.PrecedingCNI() { // containerd has ignored them so far
-			steps = append(steps, step.Aside{Path: name})
+			steps = append(steps, hoststep.Aside{Path: name})
 		}
-		steps = append(steps, step.Copied{From: templates.CNIConflistPath, To: templates.PodConflistPath})
+		steps = append(steps, etcdstep.Copied{From: templates.CNIConflistPath, To: templates.PodConflistPath})
 	case len(f.CustomCNI) > 0 && !c.Installed(h, templates.FlanneldService):
 		// Until flannel has a subnet, pods would get the network of a later file, such as Podman's. containerd
 		// stops at one without plugins (github.com/containerd/go-cni, loadFromConfDir).

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/pki"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -27,8 +27,8 @@ const others = "_default"
 const mirrorTimeout = 2 * time.Second
 
 // registries returns the step that configures the registries of the inventory, and the one of the add-on.
-func registries(c phases.Cluster) (step.Registries, error) {
-	var all step.Registries
+func registries(c phases.Cluster) (hoststep.Registries, error) {
+	var all hoststep.Registries
 	for _, name := range named(c.Registries) {
 		all.Hosts = append(all.Hosts, registry(c.Registries, name))
 	}
@@ -47,7 +47,7 @@ func registries(c phases.Cluster) (step.Registries, error) {
 	if units.ImageGuard().Wanted(c.Inventory) {
 		all.Hosts = mirrored(c.Registries, all.Hosts, own)
 	}
-	all.Hosts = append(all.Hosts, step.RegistryHosts{Name: inventory.ClusterRegistry, Own: true, Config: templates.RegistryHosts{Server: own}})
+	all.Hosts = append(all.Hosts, hoststep.RegistryHosts{Name: inventory.ClusterRegistry, Own: true, Config: templates.RegistryHosts{Server: own}})
 	return all, nil
 }
 
@@ -68,7 +68,7 @@ func named(r inventory.Registries) []string {
 // mirrored returns the directories with the add-on's registry as the first mirror of all registries, except for
 // the bundle's: who may push images must not replace those of the cluster's own pods. The guard follows it, and
 // ends the search for images that were pushed.
-func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.RegistryHost) []step.RegistryHosts {
+func mirrored(r inventory.Registries, all []hoststep.RegistryHosts, own templates.RegistryHost) []hoststep.RegistryHosts {
 	for _, name := range []string{inventory.AnyRegistry, bundle.Registry} {
 		if !slices.Contains(named(r), name) {
 			one := registry(r, name)
@@ -94,8 +94,8 @@ func mirrored(r inventory.Registries, all []step.RegistryHosts, own templates.Re
 }
 
 // registry returns the directory of one registry, or of all others.
-func registry(r inventory.Registries, name string) step.RegistryHosts {
-	one := step.RegistryHosts{Name: name, CA: r.Server(name).CA.Text, Own: true}
+func registry(r inventory.Registries, name string) hoststep.RegistryHosts {
+	one := hoststep.RegistryHosts{Name: name, CA: r.Server(name).CA.Text, Own: true}
 	if name == inventory.AnyRegistry {
 		one.Name, one.Own = others, r.Only != nil // in the first directory it hides all of the second
 	}
@@ -125,7 +125,7 @@ func login(r inventory.Registries, url, server string) templates.RegistryHost {
 	s := r.Server(server)
 	h := templates.RegistryHost{URL: url, User: s.User, Password: s.Password.Text}
 	if s.CA.Text != "" {
-		h.CA = step.RegistryHosts{Name: server, Own: true}.CAPath()
+		h.CA = hoststep.RegistryHosts{Name: server, Own: true}.CAPath()
 	}
 	return h
 }

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/runtime"
 	"github.com/muster-project/muster/templates"
 )
 
 // configured returns the step for registries of a host, by directory.
-func configured(t *testing.T, lines ...string) (map[string]step.RegistryHosts, step.Registries) {
+func configured(t *testing.T, lines ...string) (map[string]hoststep.RegistryHosts, hoststep.Registries) {
 	t.Helper()
 	tasks, err := runtime.Phase{}.Plan(phasestest.Cluster(t, append(phasestest.OneAndTwo(), lines...)...))
 	if err != nil {
@@ -21,8 +21,8 @@ func configured(t *testing.T, lines ...string) (map[string]step.RegistryHosts, s
 	}
 	for _, task := range tasks {
 		for _, s := range task.Steps {
-			if r, ok := s.(step.Registries); ok {
-				all := map[string]step.RegistryHosts{}
+			if r, ok := s.(hoststep.Registries); ok {
+				all := map[string]hoststep.RegistryHosts{}
 				for _, h := range r.Hosts {
 					all[h.Name] = h
 				}
@@ -31,11 +31,11 @@ func configured(t *testing.T, lines ...string) (map[string]step.RegistryHosts, s
 		}
 	}
 	t.Fatal("no step configures registries")
-	return nil, step.Registries{}
+	return nil, hoststep.Registries{}
 }
 
 // reached returns to which URLs containerd connects for a registry, in their order.
-func reached(h step.RegistryHosts) []string {
+func reached(h hoststep.RegistryHosts) []string {
 	if h.Config.Refused != "" {
 		return []string{"refused"}
 	}

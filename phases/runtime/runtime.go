@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -99,7 +100,7 @@ func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 		steps = append(steps, step.Sysctl{Key: s.Key, Value: s.Value, Optional: s.Optional})
 	}
 	// The files come last: a boot applies them, and the journal could then not record the former values.
-	return append(append(steps, step.Sysctls{Values: settings.Others()}), files...), nil
+	return append(append(steps, hoststep.Sysctls{Values: settings.Others()}), files...), nil
 }
 
 // containerdUnit has the proxy for images. The cluster's own networks and names
@@ -142,7 +143,7 @@ func service(c phases.Cluster, h inventory.Host, config step.List) (step.List, e
 	}
 	steps = append(steps, units.Containerd().Step())
 	if !own && c.Installed(h, templates.ShimService) { // after containerd has learnt of the other shim
-		steps = append(steps, step.ShimUnneeded{})
+		steps = append(steps, hoststep.ShimUnneeded{})
 	}
 	return append(steps, pause), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -37,7 +38,7 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	apply := plan.Task{Host: c.ControlPlane().Name, Phase: Name, Steps: append(objects,
-		step.Rollout{As: c.AsAdmin(), Namespace: "default", Name: "hello", Min: 1, Timeout: 5 * time.Minute})}
+		apistep.Rollout{As: c.AsAdmin(), Namespace: "default", Name: "hello", Min: 1, Timeout: 5 * time.Minute})}
 	p := plan.Plan{Cluster: c.Cluster()}
 	for _, h := range c.Nodes() {
 		image, err := c.On(h).Image("agnhost")
@@ -54,7 +55,7 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 	for _, h := range c.Nodes() {
 		p.Tasks = append(p.Tasks, plan.Task{
 			Host: h.Name, Phase: Name, Part: "answers", Needs: []plan.ID{apply.ID()},
-			Steps: step.List{step.Answers{URL: "http://" + netip.AddrPortFrom(h.Address, NodePort).String() + "/hostname", Timeout: 3 * time.Minute}},
+			Steps: step.List{apistep.Answers{URL: "http://" + netip.AddrPortFrom(h.Address, NodePort).String() + "/hostname", Timeout: 3 * time.Minute}},
 		})
 	}
 	return p, p.Check()

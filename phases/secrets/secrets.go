@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/controlplane"
@@ -79,7 +80,7 @@ func (p Phase) stages(c phases.Cluster, e phases.Encryption, hosts []inventory.H
 	}
 	loaded := func(names []string) func(inventory.Host) step.List {
 		return func(h inventory.Host) step.List {
-			return step.List{e.Keys(c, h, names), step.KeysLoaded{As: c.AsAdmin(), Timeout: loadTimeout}}
+			return step.List{e.Keys(c, h, names), certstep.KeysLoaded{As: c.AsAdmin(), Timeout: loadTimeout}}
 		}
 	}
 	writer := c.ControlPlane()
@@ -91,7 +92,7 @@ func (p Phase) stages(c phases.Cluster, e phases.Encryption, hosts []inventory.H
 	if e.Used != nil {
 		stage("write", hosts, loaded(e.Used))
 		stage("rewrite", []inventory.Host{writer}, func(h inventory.Host) step.List {
-			return step.List{step.RetireKeys{EncryptionKeys: e.Keys(c, h, e.Only), As: c.AsAdmin()}}
+			return step.List{certstep.RetireKeys{EncryptionKeys: e.Keys(c, h, e.Only), As: c.AsAdmin()}}
 		})
 	}
 	var others []inventory.Host

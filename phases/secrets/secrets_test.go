@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/pki/encryption"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/all"
@@ -44,9 +44,9 @@ func files(tasks []plan.Task) string {
 	for _, t := range tasks {
 		for _, s := range t.Steps {
 			switch s := s.(type) {
-			case step.EncryptionKeys:
+			case certstep.EncryptionKeys:
 				all = append(all, fmt.Sprintf("%s %s %v", t.Host, t.Part, s.Keys))
-			case step.RetireKeys:
+			case certstep.RetireKeys:
 				all = append(all, fmt.Sprintf("%s %s %v", t.Host, t.Part, s.Keys))
 			}
 		}

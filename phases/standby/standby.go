@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/backupcopy/standby"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -84,7 +85,7 @@ func Fetch(c phases.Cluster, sources []standby.Source) ([]plan.Task, error) {
 		return nil, err
 	}
 	steps := append(step.List{
-		step.User{Name: templates.StandbyUser},
+		hoststep.User{Name: templates.StandbyUser},
 		step.Directory{Path: templates.StandbyDir, Mode: 0o700, Owner: templates.StandbyUser, Whole: true},
 		step.File{Path: templates.StandbyConfigPath, Mode: 0o644, Data: string(config)},
 	}, units...)
@@ -104,7 +105,7 @@ func Fetch(c phases.Cluster, sources []standby.Source) ([]plan.Task, error) {
 func End(c phases.Cluster) []plan.Task {
 	var tasks []plan.Task
 	for _, h := range c.ControlPlanes() {
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: Phase, Part: "end", Steps: step.List{step.Stopped{Unit: templates.StandbyTimer}}})
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: Phase, Part: "end", Steps: step.List{hoststep.Stopped{Unit: templates.StandbyTimer}}})
 	}
 	return tasks
 }

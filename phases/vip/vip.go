@@ -10,6 +10,7 @@ package vip
 import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -61,7 +62,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 // configuration names.
 func noService(h inventory.Host) step.List {
 	identity := pki.VIP(h.Name)
-	steps := step.List{step.Stopped{Unit: templates.VIPService}}
+	steps := step.List{hoststep.Stopped{Unit: templates.VIPService}}
 	for _, path := range []string{
 		phases.Unit(templates.VIPService), templates.VIPConfigPath, phases.PKI(identity.CertFile()), phases.PKI(identity.KeyFile()),
 	} {
@@ -84,6 +85,6 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		return nil, err
 	}
 	identity := pki.VIP(h.Name)
-	steps := step.List{step.User{Name: templates.VIPUser}, c.Leaf(identity, templates.VIPUser)}
+	steps := step.List{hoststep.User{Name: templates.VIPUser}, c.Leaf(identity, templates.VIPUser)}
 	return append(append(steps, files...), units.VIP().Step()), nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/vip"
@@ -56,7 +57,7 @@ func TestAClusterWithoutVIPKeepsNothingOfTheService(t *testing.T) {
 		t.Fatal(err)
 	}
 	removal := steps(t)
-	if _, first := removal[0].(step.Stopped); !first {
+	if _, first := removal[0].(hoststep.Stopped); !first {
 		t.Errorf("%s comes before the service is stopped, which needs its configuration to remove the address", removal[0])
 	}
 	apply(t, w, removal)

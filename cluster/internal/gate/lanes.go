@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -30,7 +32,7 @@ func isSetup(l plan.Lane) bool { return l == setupServers || l == setupWorkers }
 // actsAtOnce reports whether a step can break a host without restarting a service.
 func actsAtOnce(s step.Step) bool {
 	switch s.(type) {
-	case step.Files, step.Packages, step.Module, step.Sysctl, step.Sysctls:
+	case step.Files, hoststep.Packages, step.Module, step.Sysctl, hoststep.Sysctls:
 		return true
 	}
 	return false
@@ -43,7 +45,7 @@ func appliesPods(t plan.Task) bool {
 	}
 	return slices.ContainsFunc(t.Steps, func(s step.Step) bool {
 		switch s.(type) {
-		case step.Object, step.Rollout:
+		case step.Object, apistep.Rollout:
 			return true
 		}
 		return false

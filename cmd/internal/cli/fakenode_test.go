@@ -30,6 +30,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/templates"
@@ -322,7 +323,7 @@ func (n *fakeNode) apply(ctx context.Context, r protocol.Request, w *protocol.Wr
 		if s.String() == n.hangs && !r.Check {
 			return n.hang(ctx, i, s, w)
 		}
-		if _, speaks := s.(step.Command); speaks && !r.Check {
+		if _, speaks := s.(hoststep.Command); speaks && !r.Check {
 			if err := w.Event(step.Event{Index: i, Text: s.String(), State: step.Waiting, Cause: s.String() + "\n"}); err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/system/mountinfo"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
@@ -62,7 +62,7 @@ func (g gatherer) cluster(ctx context.Context) {
 	g.networks()
 	if g.facts.Cluster != "" {
 		g.facts.Installed = slices.DeleteFunc(units.Units(units.All()), func(unit string) bool { return !g.exists(templates.UnitDir + "/" + unit) })
-		g.facts.ArchivedImages = g.exists(step.ArchivedImagesPath)
+		g.facts.ArchivedImages = g.exists(hoststep.ArchivedImagesPath)
 	} else {
 		g.facts.MarkLost = g.exists(templates.UnitDir + "/" + templates.RenewTimer)
 		g.left()

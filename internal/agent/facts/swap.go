@@ -10,14 +10,14 @@ import (
 
 	"github.com/coreos/go-systemd/v22/unit"
 
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/templates"
 )
 
 // bootSwap returns the lines of fstab and the units that switch swap on at boot.
 func (g gatherer) bootSwap() []string {
 	var all []string
-	for _, name := range step.SwapServices() {
+	for _, name := range hoststep.SwapServices() {
 		if g.exists(templates.UnitDir + "/multi-user.target.wants/" + name) {
 			all = append(all, name)
 		}

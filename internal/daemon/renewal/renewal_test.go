@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/templates"
 )
@@ -36,9 +37,9 @@ type cluster struct {
 	log []string
 }
 
-func leaf(r pki.Request) step.Certificate {
+func leaf(r pki.Request) certstep.Certificate {
 	in := func(file string) string { return path.Join(templates.PKIDir, file) }
-	return step.Certificate{Request: r, CertPath: in(r.CertFile()), KeyPath: in(r.KeyFile()), CAPath: in(r.CA.CertFile())}
+	return certstep.Certificate{Request: r, CertPath: in(r.CertFile()), KeyPath: in(r.KeyFile()), CAPath: in(r.CA.CertFile())}
 }
 
 func start(t *testing.T) *cluster {
@@ -113,7 +114,7 @@ func (c *cluster) renew(name string, steps ...step.Step) error {
 // of its life and with a new key, and only the services restart that have to.
 func TestHostsRenewTheirCertificates(t *testing.T) {
 	c := start(t)
-	certificates := []step.Certificate{
+	certificates := []certstep.Certificate{
 		leaf(pki.EtcdServer("db-1", netip.MustParseAddr("192.0.2.3"))), leaf(pki.EtcdHealthClient("db-1")), leaf(pki.Flannel("db-1")), leaf(pki.Balancer("db-1")),
 	}
 	var steps step.List
@@ -328,7 +329,7 @@ func TestReport(t *testing.T) {
 	for _, r := range []pki.Request{pki.EtcdPeer("cp-1", netip.MustParseAddr("192.0.2.1")), pki.Scheduler()} {
 		do(t, c.signer, leaf(r))
 	}
-	do(t, c.signer, step.Identity{Request: pki.Kubelet("cp-1"), Server: "https://127.0.0.1:7443", CAPath: leaf(pki.Scheduler()).CAPath, Config: templates.KubeletConf})
+	do(t, c.signer, certstep.Identity{Request: pki.Kubelet("cp-1"), Server: "https://127.0.0.1:7443", CAPath: leaf(pki.Scheduler()).CAPath, Config: templates.KubeletConf})
 	if err := renewal.Save(c.signer.Host, context.DeadlineExceeded); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 )
 
 // Plan is what a host renews by itself: the content of templates.RenewalPath.
@@ -46,7 +47,7 @@ func (r Renewer) Run(ctx context.Context) error {
 	for _, s := range r.Plan.Steps {
 		var err error
 		switch s := s.(type) {
-		case step.Certificate:
+		case certstep.Certificate:
 			err = r.certificate(ctx, s)
 		case step.Unit:
 			err = r.unit(ctx, s)
@@ -62,7 +63,7 @@ func (r Renewer) Run(ctx context.Context) error {
 
 // certificate renews one certificate if it is due. One that is missing belongs to a
 // service that is being installed.
-func (r Renewer) certificate(ctx context.Context, c step.Certificate) error {
+func (r Renewer) certificate(ctx context.Context, c certstep.Certificate) error {
 	cert, err := os.ReadFile(r.Host.Path(c.CertPath))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

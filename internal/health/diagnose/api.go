@@ -16,8 +16,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -125,7 +124,7 @@ func (h prober) checks(as host.Credentials) link {
 
 // registers returns why a kubelet has not registered its node, from the kubelet's
 // log.
-func (h prober) registers(n step.NodeReady) link {
+func (h prober) registers(n apistep.NodeReady) link {
 	return func(ctx context.Context) *Finding {
 		holds, err := n.Done(ctx, h.Host)
 		if holds {

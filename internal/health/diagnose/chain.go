@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/health/diagnose/cri"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -49,17 +49,17 @@ type dependencies struct {
 	links []link
 }
 
-func (d *dependencies) add(links ...link)         { d.links = append(d.links, links...) }
-func (d *dependencies) Unit(name string)          { d.add(d.h.unit(name)) }
-func (d *dependencies) API(as host.Credentials)   { d.add(d.h.api(as)...) }
-func (d *dependencies) Version(c step.Condition)  { d.add(d.h.version(c)) }
-func (d *dependencies) Node(c step.NodeReady)     { d.add(d.h.node(c)...) }
-func (d *dependencies) Workloads(c step.Settled)  { d.add(d.h.settled(c)) }
-func (d *dependencies) Pods(c step.Rollout)       { d.add(d.h.rollout(c)...) }
-func (d *dependencies) Object(c step.ObjectReady) { d.add(d.h.object(c)) }
-func (d *dependencies) Webhook(c step.Admitted)   { d.add(d.h.admitted(c)) }
+func (d *dependencies) add(links ...link)            { d.links = append(d.links, links...) }
+func (d *dependencies) Unit(name string)             { d.add(d.h.unit(name)) }
+func (d *dependencies) API(as host.Credentials)      { d.add(d.h.api(as)...) }
+func (d *dependencies) Version(c step.Condition)     { d.add(d.h.version(c)) }
+func (d *dependencies) Node(c apistep.NodeReady)     { d.add(d.h.node(c)...) }
+func (d *dependencies) Workloads(c apistep.Settled)  { d.add(d.h.settled(c)) }
+func (d *dependencies) Pods(c apistep.Rollout)       { d.add(d.h.rollout(c)...) }
+func (d *dependencies) Object(c apistep.ObjectReady) { d.add(d.h.object(c)) }
+func (d *dependencies) Webhook(c apistep.Admitted)   { d.add(d.h.admitted(c)) }
 
-func (d *dependencies) DNS(c step.Resolves) string {
+func (d *dependencies) DNS(c apistep.Resolves) string {
 	d.add(d.h.dns(c)...)
 	return d.h.proxy()
 }
@@ -75,7 +75,7 @@ func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 	h := newProber(on)
 	chain := dependencies{h: h}
 	unit := templates.KubeletService // whose log is the evidence if all links work
-	if c, is := c.(step.Dependent); is {
+	if c, is := c.(apistep.Dependent); is {
 		unit = c.Depends(&chain)
 	}
 	if f := first(ctx, chain.links); f != nil {
@@ -114,7 +114,7 @@ func (h prober) runs() []link {
 }
 
 // node returns the links to a node that is registered, or ready.
-func (h prober) node(c step.NodeReady) []link {
+func (h prober) node(c apistep.NodeReady) []link {
 	chain := append(h.runs(), h.unit(templates.KubeletService), h.environment(c.As))
 	chain = append(chain, h.connection(c.As)...)
 	if c.Condition == "" {
@@ -124,13 +124,13 @@ func (h prober) node(c step.NodeReady) []link {
 }
 
 // rollout returns the links to a Deployment's pods.
-func (h prober) rollout(c step.Rollout) []link {
+func (h prober) rollout(c apistep.Rollout) []link {
 	return append(h.api(c.As), h.unit(templates.ControllerManagerService), h.unit(templates.SchedulerService),
 		h.pods(c.As, c.Namespace, c.Name))
 }
 
 // object checks the condition of an API object.
-func (h prober) object(c step.ObjectReady) link {
+func (h prober) object(c apistep.ObjectReady) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
 			return found("object-not-ready", fmt.Sprintf("%s is not %s: %v", c.Name, c.Condition, err))
@@ -140,7 +140,7 @@ func (h prober) object(c step.ObjectReady) link {
 }
 
 // admitted checks that the API server accepts an object.
-func (h prober) admitted(c step.Admitted) link {
+func (h prober) admitted(c apistep.Admitted) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
 			return found("object-refused", fmt.Sprintf("no object can be created in %s: %v", c.Object.Path, err))
@@ -151,6 +151,6 @@ func (h prober) admitted(c step.Admitted) link {
 
 // dns returns the links to a name: each of CoreDNS' pods at its own address, then
 // their Service.
-func (h prober) dns(c step.Resolves) []link {
+func (h prober) dns(c apistep.Resolves) []link {
 	return append(h.api(c.As), h.pods(c.As, "kube-system", "coredns"), h.servers(c), h.unit(h.proxy()), h.service(c))
 }

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/muster-project/muster/internal/network/netprobe"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 // Dial opens a connection; see net.Dialer.
@@ -37,7 +37,7 @@ func Resolve(ctx context.Context, dial Dial, server netip.AddrPort, name string)
 const dnsPort = 53
 
 // servers looks up the name at each pod of CoreDNS.
-func (h prober) servers(c step.Resolves) link {
+func (h prober) servers(c apistep.Resolves) link {
 	return func(ctx context.Context) *Finding {
 		pods, err := h.podsOf(ctx, c.As, "kube-system", "coredns")
 		if err != nil {
@@ -57,7 +57,7 @@ func (h prober) servers(c step.Resolves) link {
 }
 
 // service looks up the name at the DNS Service, whose pods have just answered.
-func (h prober) service(c step.Resolves) link {
+func (h prober) service(c apistep.Resolves) link {
 	return func(ctx context.Context) *Finding {
 		if err := Lookup(ctx, (&net.Dialer{}).DialContext, c.Server, c.Name); err != nil {
 			return found("dns-service", fmt.Sprintf("CoreDNS answers at its pods' addresses and not at %s: %s", c.Server, reason(ctx, err)),

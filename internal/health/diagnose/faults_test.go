@@ -18,6 +18,8 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/diagnosetest"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
@@ -52,14 +54,14 @@ func rows() []row {
 		{fault: "other-version", find: func(w *world) *diagnose.Finding {
 			w.API.Put("/api/v1/nodes/w-2", `{"status": {"nodeInfo": {"kubeletVersion": "v1.36.8"}}}`)
 			w.Write(w.as.Cert, 0o644, "certificate")
-			return w.wait(step.NodeReady{As: w.as, Node: "w-2", Condition: "Ready", Version: "1.37.3", Timeout: time.Minute})
+			return w.wait(apistep.NodeReady{As: w.as, Node: "w-2", Condition: "Ready", Version: "1.37.3", Timeout: time.Minute})
 		}},
 		{fault: "version-skew", find: func(*world) *diagnose.Finding {
 			return diagnose.VersionSkew(errors.New("kubelet on w-1 has 1.37.3, and may not be newer than 1.36.8 of cp-1"))
 		}},
 		{fault: "workload-not-ready", find: func(w *world) *diagnose.Finding {
 			w.API.Put("/apis/apps/v1/deployments", `{"items": [{"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"replicas": 2}, "status": {"replicas": 1}}]}`)
-			return w.wait(step.Settled{As: w.as, Timeout: time.Minute})
+			return w.wait(apistep.Settled{As: w.as, Timeout: time.Minute})
 		}},
 		{fault: "certificates-end", find: func(*world) *diagnose.Finding {
 			end := time.Date(2027, 12, 20, 9, 0, 0, 0, time.UTC)
@@ -92,13 +94,13 @@ func rows() []row {
 		}},
 		{fault: "object-refused", find: func(w *world) *diagnose.Finding {
 			w.API.Webhook = errors.New(`failed calling webhook "webhook.cert-manager.io": context deadline exceeded`)
-			return w.wait(step.Admitted{Object: step.Object{As: w.as, Path: "/apis/cert-manager.io/v1/namespaces/cert-manager/issuers", Name: "muster-probe"}})
+			return w.wait(apistep.Admitted{Object: step.Object{As: w.as, Path: "/apis/cert-manager.io/v1/namespaces/cert-manager/issuers", Name: "muster-probe"}})
 		}},
 		{fault: "object-not-ready", find: func(w *world) *diagnose.Finding {
 			const apis = "/apis/apiregistration.k8s.io/v1/apiservices"
 			w.API.Put(apis+"/v1beta1.metrics.k8s.io", `{"status": {"conditions": [{"type": "Available", "status": "False", "reason": "MissingEndpoints",
 				"message": "endpoints for service/metrics-server in \"kube-system\" have no addresses with port name \"https\""}]}}`)
-			return w.wait(step.ObjectReady{As: w.as, Path: apis, Name: "v1beta1.metrics.k8s.io", Condition: "Available", Timeout: time.Minute})
+			return w.wait(apistep.ObjectReady{As: w.as, Path: apis, Name: "v1beta1.metrics.k8s.io", Condition: "Available", Timeout: time.Minute})
 		}},
 		{fault: "node-pressure", find: func(*world) *diagnose.Finding {
 			return node(`{"conditions": [{"type": "MemoryPressure", "status": "True", "message": "kubelet has insufficient memory available"}]}`, "{}")
@@ -127,7 +129,7 @@ func rows() []row {
 			return diagnose.Faults().Found("hosts-apart", "this host and w-1 do not reach each other", "from w-2 to w-1 (192.0.2.3): no answer")
 		}},
 		{fault: "pods-stray", find: func(*world) *diagnose.Finding {
-			return diagnose.Stray([]step.StrayPod{{Name: "shop/cart-0", Address: peer}})
+			return diagnose.Stray([]hoststep.StrayPod{{Name: "shop/cart-0", Address: peer}})
 		}},
 		{fault: "pods-apart", find: func(*world) *diagnose.Finding {
 			return diagnose.Apart("w-1", peer, timeout, "this host's route to it: 10.244.1.7 via 192.0.2.254 dev eth0")
@@ -189,7 +191,7 @@ To see a node's pods, containers and logs while the API is down, use [crictl on 
 func TestSlow(t *testing.T) {
 	w := newWorld(t)
 	w.API.Put("/readyz", "ok")
-	f := diagnose.Wait(t.Context(), w.Host, step.Ready{As: w.as, Path: "/readyz", Timeout: time.Minute})
+	f := diagnose.Wait(t.Context(), w.Host, apistep.Ready{As: w.as, Path: "/readyz", Timeout: time.Minute})
 	if f.Fault != "slow" || f.Remedy == "" || !strings.HasPrefix(f.Lines()[0], "first broken link: host: everything works now") {
 		t.Errorf("%+v", f)
 	}

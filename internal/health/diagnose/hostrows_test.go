@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 var nowhere = netip.MustParseAddrPort("127.0.0.1:1")
@@ -62,10 +62,10 @@ func hostRows() []row {
 			return w.dns(nowhere, `{"phase": "Running", "containerStatuses": [{"name": "coredns", "ready": true}]}`)
 		}},
 		{fault: "slow", find: func(w *world) *diagnose.Finding {
-			return w.wait(step.Settled{As: w.as, Timeout: time.Minute})
+			return w.wait(apistep.Settled{As: w.as, Timeout: time.Minute})
 		}},
 		{fault: "not-met", find: func(w *world) *diagnose.Finding {
-			return w.wait(step.Answers{URL: "http://127.0.0.1:1/", Timeout: time.Minute})
+			return w.wait(apistep.Answers{URL: "http://127.0.0.1:1/", Timeout: time.Minute})
 		}},
 	}...)
 }

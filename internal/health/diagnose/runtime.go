@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -41,7 +41,7 @@ func (h prober) network(ctx context.Context) *Finding {
 }
 
 // conditions reads the conditions of the node.
-func (h prober) conditions(n step.NodeReady) link {
+func (h prober) conditions(n apistep.NodeReady) link {
 	return func(ctx context.Context) *Finding {
 		node, err := kube.Read[Node](host.Reader(ctx, h.API, n.As), kube.Object(kube.Nodes, "", n.Node))
 		if err != nil {
@@ -92,7 +92,7 @@ func (n Node) TakesPods() bool {
 			return false
 		}
 	}
-	return !n.Spec.Unschedulable || n.Metadata.Annotations[step.CordonNote] == step.CordonTemporary
+	return !n.Spec.Unschedulable || n.Metadata.Annotations[apistep.CordonNote] == apistep.CordonTemporary
 }
 
 // Lost returns the finding that neither muster nor the cluster hears from a node's

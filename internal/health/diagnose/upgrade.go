@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 )
 
 // OtherVersion is the finding that a program has another version than the newest API server, and one that
@@ -22,7 +23,7 @@ func VersionSkew(violation error) *Finding { return found("version-skew", violat
 // version checks the version that a condition waits for.
 func (h prober) version(c step.Condition) link {
 	return func(ctx context.Context) *Finding {
-		var other *step.VersionError
+		var other *apistep.VersionError
 		if _, err := c.Done(ctx, h.Host); errors.As(err, &other) {
 			return found("other-version", other.Error())
 		}
@@ -31,7 +32,7 @@ func (h prober) version(c step.Condition) link {
 }
 
 // settled checks the pods of all workloads.
-func (h prober) settled(c step.Settled) link {
+func (h prober) settled(c apistep.Settled) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
 			return found("workload-not-ready", err.Error())

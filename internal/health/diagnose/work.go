@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 )
 
 // StillCreating ends the finding about a test pod that the kubelet has accepted, and has neither started nor warned about.
@@ -37,7 +37,7 @@ func TestDenied(program string, err error) *Finding {
 }
 
 // Stray is the finding that pods have addresses of another subnet, or nil without any.
-func Stray(pods []step.StrayPod) *Finding {
+func Stray(pods []hoststep.StrayPod) *Finding {
 	if len(pods) == 0 {
 		return nil
 	}

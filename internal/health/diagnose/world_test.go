@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/cri/critest"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -74,18 +74,18 @@ func (w *world) wait(c step.Condition) *diagnose.Finding {
 }
 
 func (w *world) ready() *diagnose.Finding {
-	return w.wait(step.Ready{As: w.as, Path: "/readyz", Timeout: time.Minute})
+	return w.wait(apistep.Ready{As: w.as, Path: "/readyz", Timeout: time.Minute})
 }
 
 func (w *world) node(condition string) *diagnose.Finding {
-	return w.wait(step.NodeReady{As: w.as, Node: "w-1", Condition: condition, Timeout: time.Minute})
+	return w.wait(apistep.NodeReady{As: w.as, Node: "w-1", Condition: condition, Timeout: time.Minute})
 }
 
 // dns waits for CoreDNS, which has one pod.
 func (w *world) dns(server netip.AddrPort, status string) *diagnose.Finding {
 	w.API.Put("/api/v1/namespaces/kube-system/pods", `{"items": [{"metadata": {"name": "hello-1"}}, {"metadata":
 		{"name": "coredns-6d4b-x7x2p", "namespace": "kube-system", "uid": "u1"}, "spec": {"nodeName": "w-1"}, "status": `+status+`}]}`)
-	return w.wait(step.Resolves{As: w.as, Server: server, Name: name, Timeout: time.Minute})
+	return w.wait(apistep.Resolves{As: w.as, Server: server, Name: name, Timeout: time.Minute})
 }
 
 // node is what the API says of a node with this status and spec.

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -147,7 +148,7 @@ func (t tester) Names(ctx context.Context) *diagnose.Finding {
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	as := phases.Cluster{Inventory: t.inv}.AsAdmin()
-	event, err := t.hosts.Await(ctx, t.control[0], step.Resolves{As: as, Server: t.dns, Name: "kubernetes.default.svc." + t.inv.Network.Domain + ".", Timeout: health.HoldTime})
+	event, err := t.hosts.Await(ctx, t.control[0], apistep.Resolves{As: as, Server: t.dns, Name: "kubernetes.default.svc." + t.inv.Network.Domain + ".", Timeout: health.HoldTime})
 	if err != nil || event == nil {
 		return nil // it cannot be asked, or the name resolves there
 	}

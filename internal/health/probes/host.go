@@ -17,7 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
@@ -61,7 +61,7 @@ func conntrack(h *host.Host) *diagnose.Finding {
 
 // upstream finds pods of CoreDNS that forward to name servers which the host no longer has.
 func upstream(h *host.Host) *diagnose.Finding {
-	pods, _ := step.CurrentNameServers{}.Outdated(h) // a damaged configuration is drift
+	pods, _ := hoststep.CurrentNameServers{}.Outdated(h) // a damaged configuration is drift
 	if len(pods) == 0 {
 		return nil
 	}

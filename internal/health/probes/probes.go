@@ -16,7 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
@@ -33,7 +33,7 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 		all.Go(func() { findings[i] = probeUnit(ctx, h, s.Unit) })
 	}
 	results := diagnose.Probes{"disks": disks(h, present), "conntrack": conntrack(h), "upstream": upstream(h)}
-	if stray, err := step.StrayPods(h); err == nil {
+	if stray, err := hoststep.StrayPods(h); err == nil {
 		results["addresses"] = diagnose.Stray(stray)
 	}
 	if node, err := readNode(ctx, h); err == nil {

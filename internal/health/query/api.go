@@ -17,7 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -109,7 +109,7 @@ func NetworkPolicies(get kube.Get) ([]string, error) {
 func Abandoned(inv inventory.Inventory, nodes map[string]diagnose.Node, members []etcd.Member) []string {
 	return slices.DeleteFunc(Unlisted(inv, nodes, members), func(name string) bool {
 		node, isNode := nodes[name]
-		return isNode && len(step.NotedFingerprints(node.Metadata.Annotations)) == 0 || workerpool.LeftOutWarning(inv, name) != ""
+		return isNode && len(certstep.NotedFingerprints(node.Metadata.Annotations)) == 0 || workerpool.LeftOutWarning(inv, name) != ""
 	})
 }
 

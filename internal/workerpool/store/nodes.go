@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/workerpool"
 )
 
@@ -33,7 +33,7 @@ type Node struct {
 
 // Taint is one of a Node.
 type Taint struct {
-	step.Taint
+	apistep.Taint
 	TimeAdded string `json:"timeAdded,omitempty"`
 }
 
@@ -48,7 +48,7 @@ func (n Node) TakesPods() bool { return n.Ready() && !slices.ContainsFunc(n.Spec
 
 // Cordoned reports whether the node is cordoned, other than by muster for a drain.
 func (n Node) Cordoned() bool {
-	return n.Spec.Unschedulable && n.Metadata.Annotations[step.CordonNote] != step.CordonTemporary
+	return n.Spec.Unschedulable && n.Metadata.Annotations[apistep.CordonNote] != apistep.CordonTemporary
 }
 
 func isStartup(t Taint) bool { return t.Key == workerpool.StartupTaint }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/internal/text/screen/screentest"
@@ -30,7 +31,7 @@ func fleetPlan(hosts int) plan.Plan {
 				step.Directory{Path: "/opt/muster/bin"}, step.Directory{Path: "/opt/muster/" + strings.Repeat("long/", 20)},
 			}},
 			plan.Task{Host: name, Phase: "cni", Part: "ready", Needs: []plan.ID{"node-1/runtime/install"},
-				Steps: step.List{step.NodeReady{Node: name, Condition: "Ready"}}},
+				Steps: step.List{apistep.NodeReady{Node: name, Condition: "Ready"}}},
 		)
 	}
 	return p

@@ -18,17 +18,16 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
-
 	"github.com/muster-project/muster/internal/pki"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
 // certify writes a certificate for a request and its key.
 func certify(w *steptest.World, r pki.Request, cert, key string) {
 	w.T.Helper()
-	s := step.Certificate{Request: r, CertPath: cert, KeyPath: key, CAPath: "/ca.crt"}
-	if err := (step.Trust{CA: r.CA, Path: "/ca.crt"}).Do(w.T.Context(), w.Host); err != nil {
+	s := certstep.Certificate{Request: r, CertPath: cert, KeyPath: key, CAPath: "/ca.crt"}
+	if err := (certstep.Trust{CA: r.CA, Path: "/ca.crt"}).Do(w.T.Context(), w.Host); err != nil {
 		w.T.Fatal(err)
 	}
 	if err := s.Do(w.T.Context(), w.Host); err != nil {

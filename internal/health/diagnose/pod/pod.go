@@ -20,11 +20,10 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/diagnose/cri"
-	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -72,7 +71,7 @@ func start(ctx context.Context, h *host.Host, reserved connectivity.Reservation,
 	if plugin := foreignPlugin(status.CNI); plugin != "" {
 		return nil, diagnose.Pod{Finding: diagnose.Untested(plugin)}
 	}
-	stray, err := step.StrayPods(h)
+	stray, err := hoststep.StrayPods(h)
 	if err != nil {
 		return nil, diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("no pod gets a network here: %v", err))}
 	}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package manifeststep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/step"
+)
+
+// Manifest applies an object of any kind, also of one that the step before has defined.
+type Manifest struct {
+	As         host.Credentials
+	APIVersion string
+	Kind       string
+	Namespace  string // empty for the default one, and for kinds without namespaces
+	Name       string
+	YAML       string // one document
+	// File is the name of its file among the inventory's manifests; empty for those of the pod network. Only
+	// with it the object is waited for and pruned.
+	File string `json:",omitempty"`
+	// Private is as in Object.
+	Private bool `json:",omitempty"`
+}
+
+var _ = step.Declare[Manifest]("manifest", step.ReasonOther) // a pod network may have converted its data
+
+func (m Manifest) Reviewed() step.Step {
+	if m.Private || m.Kind == "Secret" {
+		m.YAML = ""
+	}
+	return m
+}
+
+func (m Manifest) Changes(ctx context.Context, h *host.Host) ([]step.Change, error) {
+	o, err := m.object(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	return o.Changes(ctx, h)
+}
+
+// kindTimeout is how long the API server may need to serve a kind after its definition.
+const kindTimeout = time.Minute
+
+var errUnknownKind = errors.New("the API server does not know this kind")
+
+func (m Manifest) String() string {
+	return fmt.Sprintf("%s %s", m.Kind, strings.TrimPrefix(m.Namespace+"/"+m.Name, "/"))
+}
+
+// Touches returns nil: the step changes nothing on the host.
+func (m Manifest) Touches() []step.Touch { return nil }
+
+// object finds the collection of the object.
+func (m Manifest) object(ctx context.Context, h *host.Host) (step.Object, error) {
+	path := kube.Group(m.APIVersion)
+	var served resourceList
+	if err := step.GetObject(ctx, h, m.As, path, &served); err != nil && !host.IsNotFound(err) {
+		return step.Object{}, err
+	}
+	r, known := served.of(m.Kind)
+	if !known {
+		return step.Object{}, errUnknownKind
+	}
+	if r.Namespaced {
+		path += "/namespaces/" + cmp.Or(m.Namespace, "default")
+	}
+	o := step.Object{As: m.As, Path: path + "/" + r.Name, Name: m.Name, YAML: m.YAML, Private: m.Private}
+	if m.File != "" {
+		o.Manager = manifestsRecord
+	}
+	return m.withoutScaledReplicas(ctx, h, o)
+}
+
+// resourceList is APIResourceList of k8s.io/apimachinery/pkg/apis/meta/v1.
+type resourceList struct{ Resources []apiResource }
+
+type apiResource struct {
+	Name, Kind string
+	Namespaced bool
+}
+
+// of returns the resource of a kind, and whether there is one.
+func (l resourceList) of(kind string) (apiResource, bool) {
+	for _, r := range l.Resources {
+		if r.Kind == kind && !strings.Contains(r.Name, "/") { // such as deployments/status
+			return r, true
+		}
+	}
+	return apiResource{}, false
+}
+
+// Done compares the object as Object does. One of an unknown kind does not exist.
+func (m Manifest) Done(ctx context.Context, h *host.Host) (bool, error) {
+	o, err := m.object(ctx, h)
+	if errors.Is(err, errUnknownKind) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	done, err := o.Done(ctx, h)
+	if host.IsNotFound(err) { // its namespace
+		return false, nil
+	}
+	if !done && err == nil && expires(o) {
+		return hasRun(ctx, h, o)
+	}
+	return done, err
+}
+
+// Do applies the object. It waits for its kind.
+func (m Manifest) Do(ctx context.Context, h *host.Host) error {
+	waiting, cancel := context.WithTimeout(ctx, kindTimeout)
+	defer cancel()
+	var missing error
+	err := poll.Until(waiting, func(ctx context.Context) (bool, error) {
+		o, err := m.object(ctx, h)
+		if err == nil && m.File != "" {
+			err = track(ctx, h, o)
+		}
+		if err == nil {
+			err = o.Do(ctx, h)
+		}
+		if errors.Is(err, errUnknownKind) || host.IsNotFound(err) {
+			missing = err
+			return false, nil
+		}
+		return err == nil, err
+	})
+	if missing != nil && ctx.Err() == nil && waiting.Err() != nil {
+		return fmt.Errorf("apply %s of %s: %w", m, m.APIVersion, missing)
+	}
+	return err
+}
+
+func (m Manifest) Edits(ctx context.Context, h *host.Host) []step.Edit {
+	o, err := m.object(ctx, h)
+	if err != nil {
+		return nil // no object of an unknown kind exists
+	}
+	return o.Edits(ctx, h)
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package manifeststep
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
+)
+
+// manifestsRecord is the ConfigMap with what the inventory's manifests and charts have installed, and the field
+// manager of their objects.
+const manifestsRecord = "muster-manifests"
+
+// tracked is the content of manifestsRecord. Each entry is written before its change, so that none is lost in
+// an interruption.
+type tracked struct {
+	Created  []string // paths of the objects that did not exist before, oldest first
+	Pending  []string // paths of workloads that have not been ready since their change
+	Releases []string // namespace/name
+	// Jobs has two entries for a version of a Job that deletes itself: its checksum, and path=checksum. Earlier
+	// releases write only the first one, and keep entries that they do not know.
+	Jobs []string
+}
+
+// addJob records a version of a Job. Only the previous version stays too, as the new one may still be refused.
+func (t *tracked) addJob(object, sum string) {
+	entry := object + "=" + sum
+	t.Jobs = append(withoutEntries(t.Jobs, sum, entry), sum, entry)
+	t.trimJob(object, 2)
+}
+
+// trimJob deletes the entries of a Job, except for those of its last versions.
+func (t *tracked) trimJob(object string, keep int) {
+	for _, entry := range slices.Backward(t.Jobs) {
+		sum, isVersion := strings.CutPrefix(entry, object+"=")
+		if !isVersion {
+			continue
+		}
+		keep--
+		if keep < 0 {
+			t.Jobs = withoutEntries(t.Jobs, sum, entry)
+		}
+	}
+}
+
+// trackedRecord is the ConfigMap manifestsRecord.
+type trackedRecord struct {
+	Data struct{ Created, Pending, Releases, Jobs string }
+}
+
+func (r trackedRecord) tracked() tracked {
+	d := r.Data
+	return tracked{strings.Fields(d.Created), strings.Fields(d.Pending), strings.Fields(d.Releases), strings.Fields(d.Jobs)}
+}
+
+func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
+	var record trackedRecord
+	err := step.GetObject(ctx, h, as, kube.SystemConfigMaps+"/"+manifestsRecord, &record)
+	if host.IsNotFound(err) {
+		err = nil
+	}
+	return record.tracked(), err
+}
+
+// changeTracked is called by one task at a time.
+func changeTracked(ctx context.Context, h *host.Host, as host.Credentials, change func(*tracked)) error {
+	t, err := readTracked(ctx, h, as)
+	if err != nil {
+		return err
+	}
+	change(&t)
+	text := fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {created: %q, pending: %q, releases: %q, jobs: %q}}",
+		manifestsRecord, strings.Join(t.Created, "\n"), strings.Join(t.Pending, "\n"), strings.Join(t.Releases, "\n"), strings.Join(t.Jobs, "\n"))
+	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: text}.Do(ctx, h)
+}
+
+// track records an object that is about to be applied.
+func track(ctx context.Context, h *host.Host, o step.Object) error {
+	absent, err := isAbsent(ctx, h, o)
+	if err != nil {
+		return err
+	}
+	return changeTracked(ctx, h, o.As, func(t *tracked) {
+		if absent {
+			t.Created = withEntry(t.Created, o.URL(""))
+		}
+		if awaited.MatchString(o.Path) {
+			t.Pending = withEntry(t.Pending, o.URL(""))
+		}
+		if expires(o) {
+			t.addJob(o.URL(""), step.Checksum("%s", o.YAML))
+		}
+	})
+}
+
+func isAbsent(ctx context.Context, h *host.Host, o step.Object) (bool, error) {
+	return step.NoObject{As: o.As, Path: o.Path, Name: o.Name}.Done(ctx, h)
+}
+
+// expires reports whether the object is a Job that is deleted after its end.
+func expires(o step.Object) bool {
+	return o.Manager == manifestsRecord && path.Base(o.Path) == "jobs" && strings.Contains(o.YAML, "ttlSecondsAfterFinished")
+}
+
+// hasRun reports whether a Job that expires has been waited for, so that it is not created again.
+func hasRun(ctx context.Context, h *host.Host, o step.Object) (bool, error) {
+	t, err := readTracked(ctx, h, o.As)
+	return slices.Contains(t.Jobs, step.Checksum("%s", o.YAML)) && slices.Contains(t.Created, o.URL("")) && !slices.Contains(t.Pending, o.URL("")), err
+}
+
+func withEntry(list []string, entry string) []string {
+	if slices.Contains(list, entry) {
+		return list
+	}
+	return append(list, entry)
+}
+
+// apiVersion matches the version in the path of an object, which is the same object in all versions.
+var apiVersion = regexp.MustCompile(`^(/apis/[^/]+)/[^/]+`)
+
+func unversioned(object string) string { return apiVersion.ReplaceAllString(object, "$1") }
+
+// among returns those of some paths that are objects of the manifests.
+func among(ctx context.Context, h *host.Host, paths []string, manifests []Manifest) ([]string, error) {
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	known := make(map[string]bool)
+	for _, m := range manifests {
+		o, err := m.object(ctx, h)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", m, err)
+		}
+		known[unversioned(o.URL(""))] = true
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !known[unversioned(p)] }), nil
+}
+
+// kubectlName returns the arguments with which kubectl finds the object at a path.
+func kubectlName(object string) string {
+	name := step.Collection(object) + "/" + path.Base(object)
+	if above := path.Dir(path.Dir(object)); step.Collection(above) == "namespaces" {
+		name += " -n " + path.Base(above)
+	}
+	return name
+}
+
+func withoutEntries(list []string, entries ...string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return slices.Contains(entries, entry) })
+}
