@@ -37,14 +37,20 @@ import (
 
 // samples are the files of one release.
 type samples struct {
-	dir    string
-	bundle string // the version of its bundle
+	dir       string
+	bundle    string // the version of its bundle
+	artifacts int    // in that bundle
 }
 
 func TestSamplesOpen(t *testing.T) {
-	bundles := map[string]string{"9fac7d36": "1.37.3+23ccc644544b", "95cfafc5": "1.37.3+15b4a089dde4"}
+	all := map[string]samples{
+		"9fac7d36": {bundle: "1.37.3+23ccc644544b", artifacts: 15},
+		"95cfafc5": {bundle: "1.37.3+15b4a089dde4", artifacts: 15},
+		"2e888a9e": {bundle: "1.37.3+0d881708e12b", artifacts: 16},
+	}
 	for _, commit := range Commits() {
-		s := samples{"testdata/" + commit + "/", bundles[commit]}
+		s := all[commit]
+		s.dir = "testdata/" + commit + "/"
 		t.Run(commit+"/Inventory", s.testInventory)
 		t.Run(commit+"/BackupAndMark", s.testBackupAndMark)
 		t.Run(commit+"/Bundle", s.testBundle)
@@ -125,7 +131,7 @@ func (s samples) testBackupAndMark(t *testing.T) {
 func (s samples) testBundle(t *testing.T) {
 	b, err := bundle.Open(s.dir + "bundle")
 	must(t, err)
-	if b.Version() != s.bundle || len(b.Artifacts()) != 15 {
+	if b.Version() != s.bundle || len(b.Artifacts()) != s.artifacts {
 		t.Errorf("%s has %d artifacts", b.Version(), len(b.Artifacts()))
 	}
 	if release := b.Release(); release == "" || release == version.Version {
