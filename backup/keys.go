@@ -15,6 +15,8 @@ import (
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/muster-project/muster/internal/text/textfile"
 )
 
 // recipient adds its public key to the header of what is encrypted to it. age itself
@@ -180,7 +182,7 @@ func LoadProtectedIdentities(path string, passphrase func() ([]byte, error)) ([]
 // parseIdentities reads a key file of age, also with the spaces and the byte order mark of one that was pasted.
 func parseIdentities(data []byte) ([]age.Identity, error) {
 	var clean strings.Builder
-	for line := range strings.Lines(strings.TrimPrefix(string(data), "\ufeff")) {
+	for line := range strings.Lines(textfile.Decode(string(data))) {
 		clean.WriteString(strings.TrimSpace(line) + "\n")
 	}
 	return age.ParseIdentities(strings.NewReader(clean.String()))

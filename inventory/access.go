@@ -3,7 +3,6 @@
 package inventory
 
 import (
-	"bytes"
 	"fmt"
 	"net/url"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/pki/pemcerts"
+	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/internal/text/yamlerror"
 )
 
@@ -93,13 +93,10 @@ func (r *reader) textFile(v value, problem func(text []byte) (problem, hint stri
 		r.fault(v.path, "a relative path is resolved from the directory of this file", "%v", err)
 		return f
 	}
-	if bytes.HasPrefix(data, []byte("\ufeff-----BEGIN")) { // Go would skip the first certificate
-		data = data[len("\ufeff"):]
-	}
-	if wrong, hint := problem(data); wrong != "" {
+	f.Text, f.Private = textfile.Decode(string(data)), r.isPrivate(f.Path)
+	if wrong, hint := problem([]byte(f.Text)); wrong != "" {
 		r.fault(v.path, hint, "%s %s", f.Path, wrong)
 	}
-	f.Text, f.Private = string(data), r.isPrivate(f.Path)
 	return f
 }
 
@@ -114,7 +111,7 @@ func inDir(dir, name string) string {
 // certificates returns what is wrong with a file of CAs.
 func certificates(text []byte) (problem, hint string) {
 	const want = "write the path of a file that begins with -----BEGIN CERTIFICATE-----"
-	switch n, ok := pemcerts.Count(bytes.TrimPrefix(text, []byte("\ufeff"))); {
+	switch n, ok := pemcerts.Count(text); {
 	case !ok:
 		return "contains a PEM block that is not a certificate", want
 	case n == 0:

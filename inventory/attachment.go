@@ -3,10 +3,11 @@
 package inventory
 
 import (
-	"bytes"
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/text/textfile"
 )
 
 // Attachment is a file that the inventory refers to, and that backups contain.
@@ -72,15 +73,23 @@ func (r *reader) attachments(v value, problem func(text []byte) (problem, hint s
 
 // attachment is textFile for a file of limited size, which is read once: a range of hosts refers to it many times.
 func (r *reader) attachment(v value, problem func(text []byte) (problem, hint string)) Attachment {
+	return r.decodedAttachment(v, textfile.Decode, problem)
+}
+
+// rawAttachment is attachment for a file whose bytes have to stay as they are.
+func (r *reader) rawAttachment(v value, problem func(data []byte) (problem, hint string)) Attachment {
+	return r.decodedAttachment(v, func(data string) string { return data }, problem)
+}
+
+func (r *reader) decodedAttachment(v value, decode func(string) string, problem func(text []byte) (problem, hint string)) Attachment {
 	a := Attachment{Path: r.beside(v, r.text(v))}
 	if a.Path == "" || r.dir == "" {
 		return a
 	}
-	if a.Text = r.attached[a.Path]; a.Text == "" {
-		a.Text = r.readAttachment(v, a.Path)
-		r.attached[a.Path] = a.Text
+	if r.attached[a.Path] == "" {
+		r.attached[a.Path] = r.readAttachment(v, a.Path)
 	}
-	if a.Text == "" {
+	if a.Text = decode(r.attached[a.Path]); a.Text == "" {
 		return a
 	}
 	a.Private = r.isPrivate(a.Path)
@@ -109,10 +118,6 @@ func (r *reader) readAttachment(v value, name string) string {
 		if text, err = os.ReadFile(inDir(r.dir, name)); err != nil {
 			r.fault(v.path, "", "%v", err)
 		}
-	}
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		r.fault(v.path, "save it as UTF-8", "%s is UTF-16", name)
-		return ""
 	}
 	return string(text)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/credentials/secret"
+	"github.com/muster-project/muster/internal/text/textfile"
 )
 
 // CA is a certificate authority of the operator's, which the cluster uses instead of creating its own.
@@ -33,7 +34,7 @@ func (r *reader) ca(v value) *CA {
 	r.require(v.path, "key")
 	if r.dir != "" {
 		key, _ := os.ReadFile(inDir(r.dir, ca.KeyFile)) // a plan that needs it reports that it is missing
-		ca.Key = secret.Text(key)
+		ca.Key = secret.Text(textfile.Decode(string(key)))
 	}
 	return &ca
 }

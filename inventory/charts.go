@@ -79,7 +79,7 @@ func (r *reader) chart(v value) Chart {
 	r.mapping(v, map[string]func(value){
 		"name":       func(v value) { c.Name = r.dnsName(v) },
 		"namespace":  func(v value) { c.Namespace = r.label(v) },
-		"archive":    func(v value) { c.Archive = r.attachment(v, chartArchive) },
+		"archive":    func(v value) { c.Archive = r.rawAttachment(v, chartArchive) },
 		"chart":      matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; for a file, use the key archive"),
 		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; credentials belong under registries"),
 		"version":    matching(&c.Version, chartVersion, "invalid chart version", "write an exact one, such as 1.2.3"),

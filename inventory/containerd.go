@@ -68,7 +68,7 @@ func (r *reader) handler(name string, v value) Runtime {
 type table = map[string]any
 
 func parseTOML(text string) (t table, err error) {
-	err = toml.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &t)
+	err = toml.Unmarshal([]byte(text), &t)
 	if at, is := errors.AsType[*toml.DecodeError](err); is {
 		line, _ := at.Position()
 		err = fmt.Errorf("line %d: %w", line, err)

@@ -41,7 +41,7 @@ func (r *reader) directory(v value, dir string) Attachment {
 		if !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name)) || e.Name() == ".sops.yaml" || err == nil && (info.IsDir() || info.Size() == 0) {
 			continue
 		}
-		text := r.readAttachment(v, name)
+		text := textfile.Decode(r.readAttachment(v, name))
 		a.Private = a.Private || r.isPrivate(name)
 		parts = append(parts, textfile.Part{Name: e.Name(), Text: text})
 		size += len(textfile.Join(parts[len(parts)-1:]))

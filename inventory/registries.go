@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/muster-project/muster/internal/credentials/secret"
+	"github.com/muster-project/muster/internal/text/textfile"
 )
 
 // ClusterRegistry is the name that the registry of the add-on "registry" has in images.
@@ -209,7 +210,7 @@ func (r *reader) password(v value) Password {
 		p.Text = secret.Text(os.Getenv(p.Variable))
 	case p.File != "":
 		text, _ := os.ReadFile(inDir(r.dir, p.File)) // the step that needs it reports that it is missing
-		p.Text = secret.Text(strings.TrimRight(string(text), "\r\n"))
+		p.Text = secret.Text(strings.TrimRight(textfile.Decode(string(text)), "\r\n"))
 	}
 	return p
 }

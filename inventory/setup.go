@@ -158,7 +158,7 @@ func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
 	var f HostFile
 	r.mapping(v, map[string]func(value){
 		"path": func(v value) { f.Path = r.lastingPath(v) },
-		"from": func(v value) { f.From = r.attachment(v, smallText) },
+		"from": func(v value) { f.From = r.rawAttachment(v, smallText) },
 		"content": func(v value) {
 			f.Content = r.text(v)
 			if wrong, hint := smallText([]byte(f.Content)); wrong != "" {

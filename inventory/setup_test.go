@@ -59,7 +59,7 @@ func TestFaultsOfSetup(t *testing.T) {
 		{"charts: [{name: a, chart: 'oci://r/a', version: ^1.0}]", "", "exact"},
 		{"charts: [{name: a, values: {a: b}}]", "", "list of files"},
 		{"charts: [{name: a, values: [file]}]", "- a", "not a YAML mapping"},
-		{"charts: [{name: a, values: [file]}]", "\xff\xfe{\x00}\x00", "is UTF-16; save it as UTF-8"},
+		{"charts: [{name: a, values: [file]}]", "\xff\xfe-\x00 \x00a\x00", "not a YAML mapping"},
 		{"certificates: {ca: {certificate: file, key: file}}", "text", "certificate"},
 	} {
 		if _, err := parseWithFile(t, c.lines, c.file); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -5,7 +5,6 @@ package phases
 import (
 	"encoding/pem"
 	"path"
-	"strings"
 
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
@@ -38,7 +37,7 @@ func (c Cluster) OwnCA() (cert, chain string) {
 	if c.Certificates.CA == nil {
 		return "", ""
 	}
-	for block, rest := pem.Decode([]byte(strings.TrimPrefix(c.Certificates.CA.Certificate.Text, "\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode([]byte(c.Certificates.CA.Certificate.Text)); block != nil; block, rest = pem.Decode(rest) {
 		if text := string(pem.EncodeToMemory(block)); cert == "" {
 			cert = text
 		} else {

@@ -57,7 +57,7 @@ func AwaitsRotation(c phases.Cluster) bool {
 
 // privateKey returns the key of a file that may have other blocks, as one of `openssl ecparam -genkey` has.
 func privateKey(file secret.Text) secret.Text {
-	for block, rest := pem.Decode([]byte(strings.TrimPrefix(string(file), "\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode([]byte(file)); block != nil; block, rest = pem.Decode(rest) {
 		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			return secret.Text(pem.EncodeToMemory(block))
 		}

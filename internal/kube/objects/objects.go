@@ -62,7 +62,7 @@ func means(document, asJSON string) bool {
 // decode reads as k8s.io/cli-runtime/pkg/resource.StreamVisitor does. The documents that it returns are JSON.
 func decode(text string) ([]Object, error) {
 	var all []Object
-	documents := kyaml.NewYAMLOrJSONDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")), 4096)
+	documents := kyaml.NewYAMLOrJSONDecoder(strings.NewReader(text), 4096)
 	for n := 1; ; n++ {
 		var raw json.RawMessage
 		err := documents.Decode(&raw)

@@ -15,7 +15,18 @@ import (
 
 const maxSize = 16 << 20
 
-// Read returns UTF-8 with line feeds and without a byte order mark. UTF-16 is recognized by its mark.
+// NewReader returns UTF-8 without a byte order mark. UTF-16 is recognized by its mark, and other input is not changed.
+func NewReader(in io.Reader) io.Reader {
+	return transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+}
+
+// Decode is NewReader for text in memory.
+func Decode(data string) string {
+	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), data) // it replaces invalid UTF-16
+	return text
+}
+
+// Read is NewReader for a whole text of limited size, whose lines it ends with line feeds.
 func Read(in io.Reader) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(in, maxSize+1))
 	if err != nil {
@@ -24,8 +35,7 @@ func Read(in io.Reader) (string, error) {
 	if len(data) > maxSize {
 		return "", fmt.Errorf("larger than %d MiB: is this the right file?", maxSize>>20)
 	}
-	data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), err
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(Decode(string(data))), nil
 }
 
 // ReadFile is Read for a path.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -82,11 +83,11 @@ func readSudoPassword(name string) (*ssh.SudoPassword, error) {
 	file, err := os.Open(name)
 	if err == nil {
 		defer file.Close()
-		line, err = bufio.NewReader(io.LimitReader(file, 4<<10)).ReadString('\n')
+		line, err = bufio.NewReader(textfile.NewReader(io.LimitReader(file, 4<<10))).ReadString('\n')
 	}
 	var failed *os.PathError
 	if errors.As(err, &failed) {
 		return nil, failed.Err
 	}
-	return ssh.NewSudoPassword(strings.TrimRight(strings.TrimPrefix(line, "\ufeff"), "\r\n"))
+	return ssh.NewSudoPassword(strings.TrimRight(line, "\r\n"))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -79,7 +78,7 @@ func Merge(c inventory.Containerd) ([]byte, error) {
 
 func parse(text string) (lists, error) {
 	var l lists
-	err := toml.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &l)
+	err := toml.Unmarshal([]byte(text), &l)
 	return l, err
 }
 
