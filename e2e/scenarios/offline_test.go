@@ -82,12 +82,12 @@ func savedIndex(t *testing.T, docker string) (archive, byDigest string) {
 	t.Helper()
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
-	image, err := tarball.ImageFromPath(docker, nil)
+	img, err := tarball.ImageFromPath(docker, nil)
 	must(t, err)
 	on := func(arch string) v1.Descriptor {
 		return v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}
 	}
-	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: empty.Image, Descriptor: on("386")}, mutate.IndexAddendum{Add: image, Descriptor: on(runtime.GOARCH)})
+	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: empty.Image, Descriptor: on("386")}, mutate.IndexAddendum{Add: img, Descriptor: on(runtime.GOARCH)})
 	tag, err := name.NewTag(server.Listener.Addr().String() + "/shop/index:1")
 	must(t, err)
 	must(t, remote.WriteIndex(tag, index))

@@ -24,7 +24,8 @@ var layers = [][]string{
 	{"inventory", "remote", "internal/daemon/proxier", "internal/daemon/shim", "deploy", "release"},
 	{"templates", "addons", "remote/ssh", "internal/agent/host", "internal/backupcopy/replica", "internal/backupcopy/standby", "internal/backupcopy/target",
 		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/testutil/sshtest", "internal/workerpool"},
-	{"internal/lab", "internal/daemon/etcd", "internal/workerpool/revision", "internal/workerpool/driver", "internal/testutil/apiservertest"},
+	{"internal/lab", "internal/daemon/balancer", "internal/daemon/etcd", "internal/workerpool/revision", "internal/workerpool/driver"},
+	{"internal/testutil/apiservertest"},
 	// Steps, and what runs on a host.
 	{"internal/step"},
 	{"internal/units", "internal/health/diagnose", "plan/history"},
@@ -190,7 +191,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"github.com/mdlayher/ndp":                {"internal/daemon/vip"},
 		"github.com/google/nftables":             {"internal/daemon/proxier/kernel", "internal/daemon/proxier/takeover", "internal/daemon/proxier/neighbours", "internal/daemon/reconciler", "internal/daemon/vip", "e2e"},
 		"github.com/hashicorp/yamux":             {"internal/agent/protocol"},
-		"github.com/coreos/go-systemd":           {"internal/agent", "internal/daemon/balancer", "internal/daemon/reconciler", "internal/daemon/shutdown", "internal/daemon/proxier/daemon", "internal/daemon/etcd", "internal/daemon/shim", "cmd/internal/poolscmd"},
+		"github.com/coreos/go-systemd":           {"internal/agent", "internal/daemon/balancer", "internal/daemon/imageguard", "internal/daemon/reconciler", "internal/daemon/shutdown", "internal/daemon/proxier/daemon", "internal/daemon/etcd", "internal/daemon/shim", "cmd/internal/poolscmd"},
 		"go.etcd.io/etcd":                        {"internal/daemon/etcd"},
 		"k8s.io/client-go":                       {"internal/daemon/proxier/daemon", "e2e"},
 		"github.com/google/go-containerregistry": {"internal/bundle", "internal/image", "e2e"},

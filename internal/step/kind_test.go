@@ -12,7 +12,7 @@ func TestKindsAreDeclaredConsistently(t *testing.T) {
 		t.Errorf("%d types have %d names", len(kinds), len(types))
 	}
 	for typ, k := range kinds {
-		if k.undo == inverted && !typ.Implements(reflect.TypeFor[invertible]()) {
+		if k.undo == Inverted && !typ.Implements(reflect.TypeFor[invertible]()) {
 			t.Errorf("%s is declared as inverted, and has no method changes", typ)
 		}
 	}

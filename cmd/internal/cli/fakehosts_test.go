@@ -118,7 +118,7 @@ func TestUpgradeWritesTheVersionOnlyWhenItBegins(t *testing.T) {
 	farBundle, nextBundle := f.describe(far, version.Version), f.describe(next, version.Version)
 	f.describe(first, version.Version)
 	f.expect(exit.Error, "there is no cluster on it yet", "upgrade", next, "--bundle", nextBundle)
-	f.expect(exit.OK, "", "cluster", "init")
+	f.expect(exit.OK, "", "init")
 	f.expect(exit.Error, "is empty", "upgrade", "")
 	f.expect(exit.Error, "is empty", "certs", "rotate-ca", "--until", "")
 	f.expect(exit.Error, "unsupported version", "upgrade", "latest")

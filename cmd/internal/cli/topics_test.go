@@ -57,7 +57,7 @@ func TestHelpShowsTheManual(t *testing.T) {
 	}{
 		{"help emergencies quorum", "muster etcd recover", "A disk is full", exit.OK},
 		{"help upgrade", "`muster help upgrade-guide`", "=====", exit.OK},
-		{"help cluster join", "Usage:", "unknown", exit.OK},
+		{"help join", "Usage:", "unknown", exit.OK},
 		{"help emergencis", "did you mean emergencies?", "Usage:", exit.Error},
 		{"help emergencies fire", "quorum-is-lost", "Usage:", exit.Error},
 		{"__complete jo", "join", "cluster join", exit.OK},

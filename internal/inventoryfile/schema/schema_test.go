@@ -48,7 +48,7 @@ func decode(t *testing.T, text string) any {
 
 // Every inventory that Parse accepts fits the schema, and so does its normal form.
 func TestInventoriesFitTheSchema(t *testing.T) {
-	paths, err := filepath.Glob("../testdata/*.yaml")
+	paths, err := filepath.Glob("../../../inventory/testdata/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func TestExampleDrivers(t *testing.T) {
 		"terraform.sh": {"tofu", `echo '[{"name": "i-1", "addresses": ["10.0.8.5"]}]'`, "[{i-1 [10.0.8.5]  }] true"},
 	} {
 		with := func(tool string) (List, error) {
-			return script(t, c.tool+"() {\n"+tool+"\n}\n. ../../../../examples/pools/"+example).List(t.Context())
+			return script(t, c.tool+"() {\n"+tool+"\n}\n. ../../../examples/pools/"+example).List(t.Context())
 		}
 		if list, err := with(c.imitation); err != nil || fmt.Sprint(list.Machines, list.External) != c.want {
 			t.Errorf("%s: %v, %v", example, list, err)

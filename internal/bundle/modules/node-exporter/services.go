@@ -45,7 +45,7 @@ func (services) Describe(chan<- *prometheus.Desc) {}
 type metrics chan<- prometheus.Metric
 
 func (m metrics) gauge(name, help string, value float64, labels prometheus.Labels) {
-	m <- prometheus.MustNewConstMetric(prometheus.NewDesc("muster_"+name, help, nil, labels), prometheus.GaugeValue, value)
+	m <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, value)
 }
 
 // Collect reads the state of all services.
@@ -54,7 +54,7 @@ func (s services) Collect(to chan<- prometheus.Metric) {
 	if errs != nil {
 		slog.Error("the state of some services cannot be read", "error", errs)
 	}
-	metrics(to).gauge("services_readable", "1 if the state of all services could be read.", number(errs == nil), nil)
+	metrics(to).gauge("muster_services_readable", "1 if the state of all services could be read.", number(errs == nil), nil)
 }
 
 func number(b bool) float64 {
@@ -81,7 +81,7 @@ func (s services) daemons(to metrics) error {
 			errs = append(errs, err)
 			continue
 		}
-		to.gauge("service_running", "1 if a service of this host runs.", number(bytes.Contains(events, []byte("populated 1"))), prometheus.Labels{"service": name})
+		to.gauge("muster_service_running", "1 if a service of this host runs.", number(bytes.Contains(events, []byte("populated 1"))), prometheus.Labels{"service": name})
 	}
 	return errors.Join(errs...)
 }
@@ -97,11 +97,11 @@ func (s services) reconciler(to metrics) error {
 	if found, err := s.read("run/muster/reconciler.json", &report); !found {
 		return err
 	}
-	to.gauge("reconciler_checked_timestamp_seconds", "Time at which muster-reconciler last compared the pod network.", seconds(report.Checked), nil)
-	to.gauge("reconciler_errors", "Parts of the pod network that muster-reconciler could not compare or repair.", float64(len(report.Errors)), nil)
-	to.gauge("reconciler_stray_pods", "Pods with an address outside the subnet of the node.", report.StrayPods, nil)
+	to.gauge("muster_reconciler_checked_timestamp_seconds", "Time at which muster-reconciler last compared the pod network.", seconds(report.Checked), nil)
+	to.gauge("muster_reconciler_errors", "Parts of the pod network that muster-reconciler could not compare or repair.", float64(len(report.Errors)), nil)
+	to.gauge("muster_reconciler_stray_pods", "Pods with an address outside the subnet of the node.", report.StrayPods, nil)
 	for part, n := range report.Repairs {
-		to.gauge("reconciler_repairs", "Repairs since muster-reconciler started.", n, prometheus.Labels{"part": part})
+		to.gauge("muster_reconciler_repairs", "Repairs since muster-reconciler started.", n, prometheus.Labels{"part": part})
 	}
 	return nil
 }
@@ -115,8 +115,8 @@ func (s services) renewal(to metrics) error {
 	if found, err := s.read("run/muster/renewal.json", &run); !found {
 		return err
 	}
-	to.gauge("renewal_timestamp_seconds", "Time at which muster-renew last checked the certificates of this host.", seconds(run.Time), nil)
-	to.gauge("renewal_errors", "Errors of that run.", float64(len(run.Errors)), nil)
+	to.gauge("muster_renewal_timestamp_seconds", "Time at which muster-renew last checked the certificates of this host.", seconds(run.Time), nil)
+	to.gauge("muster_renewal_errors", "Errors of that run.", float64(len(run.Errors)), nil)
 	return nil
 }
 
@@ -130,9 +130,9 @@ func (s services) pools(to metrics) error {
 	}
 	for name, p := range report.Pools {
 		pool := prometheus.Labels{"pool": name}
-		to.gauge("pool_size", "Members that a worker pool should have.", p.Size, pool)
-		to.gauge("pool_ready_members", "Members of a worker pool that are ready.", p.Ready, pool)
-		to.gauge("pool_problems", "Problems of a worker pool that muster status reports.", p.Problems, pool)
+		to.gauge("muster_pool_size", "Members that a worker pool should have.", p.Size, pool)
+		to.gauge("muster_pool_ready_members", "Members of a worker pool that are ready.", p.Ready, pool)
+		to.gauge("muster_pool_problems", "Problems of a worker pool that muster status reports.", p.Problems, pool)
 	}
 	return nil
 }
@@ -167,8 +167,8 @@ func (s services) certificates(to metrics) error {
 			path, err := filepath.Rel(string(s), file)
 			errs = append(errs, err)
 			labels := prometheus.Labels{"path": "/" + path, "ca": strconv.FormatBool(cert.IsCA)}
-			to.gauge("certificate_not_before_timestamp_seconds", "Begin of the validity of a certificate.", seconds(cert.NotBefore), labels)
-			to.gauge("certificate_not_after_timestamp_seconds", "End of the validity of a certificate.", seconds(cert.NotAfter), labels)
+			to.gauge("muster_certificate_not_before_timestamp_seconds", "Begin of the validity of a certificate.", seconds(cert.NotBefore), labels)
+			to.gauge("muster_certificate_not_after_timestamp_seconds", "End of the validity of a certificate.", seconds(cert.NotAfter), labels)
 		}
 	}
 	return errors.Join(errs...)

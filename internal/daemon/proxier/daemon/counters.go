@@ -42,14 +42,14 @@ var _ prometheus.Collector = (*counters)(nil)
 
 func newCounters(read func(context.Context) (map[proxier.Frontend]kernel.Stats, error), look looker, log *slog.Logger) *counters {
 	labels := []string{"namespace", "service", "port"}
-	desc := func(what, help string, more ...string) *prometheus.Desc {
-		return prometheus.NewDesc("muster_proxier_service_"+what+"_total", help, append(labels[:3:3], more...), nil)
+	desc := func(name, help string, more ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, append(labels[:3:3], more...), nil)
 	}
 	return &counters{
 		read: read, look: look, log: log,
-		connections: desc("connections", "Connections from this node to an endpoint."),
-		packets:     desc("packets", "Packets from clients (in) and to them (out).", "direction"),
-		bytes:       desc("bytes", "Bytes from clients (in) and to them (out).", "direction"),
+		connections: desc("muster_proxier_service_connections_total", "Connections from this node to an endpoint."),
+		packets:     desc("muster_proxier_service_packets_total", "Packets from clients (in) and to them (out).", "direction"),
+		bytes:       desc("muster_proxier_service_bytes_total", "Bytes from clients (in) and to them (out).", "direction"),
 	}
 }
 
