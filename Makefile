@@ -95,7 +95,7 @@ oracle: ## the proxier against kube-proxy's tests, configuration against the API
 	cd internal/bundle/modules/containerd && $(COMPILE) test .
 	cd internal/bundle/modules/distribution && $(COMPILE) test .
 	cd internal/bundle/modules/cert-manager && $(COMPILE) test .
-	for m in internal/bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test github.com/muster-project/muster/internal/bundle/modules/kubernetes/fields) || exit; done
+	for m in internal/bundle/modules/kubernetes-*; do (cd $$m && $(COMPILE) test github.com/muster-project/muster/bundle/modules/kubernetes/fields) || exit; done
 
 # Prometheus takes minutes to compile.
 .PHONY: monitoring
@@ -119,7 +119,7 @@ releases: tools $(BIN)/muster ## build every supported version of Kubernetes; it
 	set -e; for module in internal/bundle/modules/kubernetes-*; do \
 	  version=$$(sed -n 's/^\tk8s\.io\/kubernetes v\([0-9.]*\).*/\1/p' $$module/go.mod); \
 	  $(BIN)/muster bundle build --kubernetes $$version; \
-	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/internal/bundle/modules/kubernetes/...); \
+	  (cd $$module && $(GO) test -vet=off github.com/muster-project/muster/bundle/modules/kubernetes/...); \
 	done
 
 .PHONY: race

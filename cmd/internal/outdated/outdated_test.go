@@ -54,11 +54,11 @@ func sourceTree(t *testing.T) (root string) {
 	}
 	for file, text := range map[string]string{
 		"go.mod": "module github.com/muster-project/muster\n\ngo 1.26\n\nrequire (\n\texample.org/library v0.9.0\n\texample.org/old v1.0.0\n\texample.org/staging v0.1.0 // indirect\n)\n",
-		"internal/bundle/modules/program/go.mod": "module github.com/muster-project/muster/internal/bundle/modules/program\n\ngo 1.26\n\ntool example.org/program/cmd/program\n\n" +
+		"internal/bundle/modules/program/go.mod": "module github.com/muster-project/muster/bundle/modules/program\n\ngo 1.26\n\ntool example.org/program/cmd/program\n\n" +
 			"require (\n\texample.org/library v0.9.0\n\texample.org/program v1.4.1 // indirect\n)\n",
-		"internal/bundle/modules/main-1.3/go.mod": "module github.com/muster-project/muster/internal/bundle/modules/main-1.3\n\ngo 1.26\n\n" +
+		"internal/bundle/modules/main-1.3/go.mod": "module github.com/muster-project/muster/bundle/modules/main-1.3\n\ngo 1.26\n\n" +
 			"require (\n\texample.org/program v1.3.0\n\texample.org/staging v0.0.0\n)\n\nreplace example.org/staging => example.org/staging v0.1.0\n",
-		"internal/bundle/modules/nothing/go.mod": "module github.com/muster-project/muster/internal/bundle/modules/nothing\n\ngo 1.26\n",
+		"internal/bundle/modules/nothing/go.mod": "module github.com/muster-project/muster/bundle/modules/nothing\n\ngo 1.26\n",
 	} {
 		write(t, filepath.Join(root, file), text)
 		cmd := exec.CommandContext(t.Context(), "go", "list", "-mod=mod", "-m", "all") // writes go.sum

@@ -35,7 +35,7 @@ func addons() []recipe {
 // Images have no file with CAs, so that a program without it trusts no server.
 func withRoots(name string) map[string]string {
 	const beside = `"os/signal"`
-	return map[string]string{beside: beside + "\n\t" + `_ "github.com/muster-project/muster/internal/bundle/modules/` + name + `/roots"`}
+	return map[string]string{beside: beside + "\n\t" + `_ "github.com/muster-project/muster/bundle/modules/` + name + `/roots"`}
 }
 
 // alertmanager connects to mail servers and webhooks outside the cluster.
@@ -153,7 +153,7 @@ func vlagent() recipe {
 // traefik is built without its clients for other systems than Kubernetes and for DNS services, and without
 // the symbols for its interpreter of Go, which are most of its source.
 func traefik() recipe {
-	const module, absent = "github.com/traefik/traefik/v3", ` "github.com/muster-project/muster/internal/bundle/modules/traefik/absent"`
+	const module, absent = "github.com/traefik/traefik/v3", ` "github.com/muster-project/muster/bundle/modules/traefik/absent"`
 	without := func(prefix string, packages ...string) map[string]string {
 		imports := make(map[string]string)
 		for _, p := range packages {

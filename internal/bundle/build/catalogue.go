@@ -150,7 +150,7 @@ func cniPlugins() recipe {
 func flannel() recipe {
 	const module = "github.com/flannel-io/flannel"
 	imports := map[string]string{
-		`etcd "` + module + `/pkg/subnet/etcd"`: `etcd "github.com/muster-project/muster/internal/bundle/modules/flannel/noetcd"`,
+		`etcd "` + module + `/pkg/subnet/etcd"`: `etcd "github.com/muster-project/muster/bundle/modules/flannel/noetcd"`,
 	}
 	for _, backend := range []string{"alloc", "extension", "ipip", "ipsec", "tencentvpc", "udp"} {
 		imports[`_ "`+module+`/pkg/backend/`+backend+`"`] = ""

@@ -22,6 +22,8 @@
 //     that have to follow so that their dependencies are compiled once.
 //  4. Run `muster bundle build --only NAME` and `make e2e`; for crictl, helm and k9s, `make clients`.
 //
+// The paths of these modules lack the element internal, because changed upstream code imports their packages.
+//
 // Kubernetes has a module for each minor release, with its staging modules, and its versions in package kubernetes;
 // the module of a patch that a release has built moves to internal/bundle/modules/former. make releases builds all minor
 // releases. A new one needs its files in internal/kube/fields, which internal/bundle/modules/kubernetes/fields writes; those of a

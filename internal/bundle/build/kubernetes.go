@@ -13,7 +13,7 @@ import (
 )
 
 // kubernetesModule has the programs that are built from each release of Kubernetes.
-const kubernetesModule = "github.com/muster-project/muster/internal/bundle/modules/kubernetes"
+const kubernetesModule = "github.com/muster-project/muster/bundle/modules/kubernetes"
 
 // kubernetesPrograms is a version that muster builds, or any other one of a supported
 // minor release, which has to be taken from release files.

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/alertmanager
+module github.com/muster-project/muster/bundle/modules/alertmanager
 
 go 1.26.7
 

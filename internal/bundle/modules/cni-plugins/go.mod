@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/cni-plugins
+module github.com/muster-project/muster/bundle/modules/cni-plugins
 
 go 1.26.8
 

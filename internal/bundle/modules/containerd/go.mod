@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/containerd
+module github.com/muster-project/muster/bundle/modules/containerd
 
 go 1.26.8
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/coredns
+module github.com/muster-project/muster/bundle/modules/coredns
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/crictl
+module github.com/muster-project/muster/bundle/modules/crictl
 
 go 1.26.6
 

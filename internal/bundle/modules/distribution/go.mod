@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/distribution
+module github.com/muster-project/muster/bundle/modules/distribution
 
 go 1.26.3
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/etcd
+module github.com/muster-project/muster/bundle/modules/etcd
 
 go 1.26.0
 

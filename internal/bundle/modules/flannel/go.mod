@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/flannel
+module github.com/muster-project/muster/bundle/modules/flannel
 
 go 1.26.8
 

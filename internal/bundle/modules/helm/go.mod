@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/helm
+module github.com/muster-project/muster/bundle/modules/helm
 
 go 1.26.4
 

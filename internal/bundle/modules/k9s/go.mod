@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/k9s
+module github.com/muster-project/muster/bundle/modules/k9s
 
 go 1.26.4
 

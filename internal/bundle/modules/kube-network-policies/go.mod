@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/kube-network-policies
+module github.com/muster-project/muster/bundle/modules/kube-network-policies
 
 go 1.26.3
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/kube-state-metrics
+module github.com/muster-project/muster/bundle/modules/kube-state-metrics
 
 go 1.26.7
 

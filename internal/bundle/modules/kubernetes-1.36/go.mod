@@ -1,11 +1,11 @@
-module github.com/muster-project/muster/internal/bundle/modules/kubernetes-1.36
+module github.com/muster-project/muster/bundle/modules/kubernetes-1.36
 
 go 1.26.0
 
 godebug default=go1.26
 
 tool (
-	github.com/muster-project/muster/internal/bundle/modules/kubernetes
+	github.com/muster-project/muster/bundle/modules/kubernetes
 	k8s.io/kubernetes/cmd/kube-proxy
 	k8s.io/kubernetes/cmd/kubelet
 )
@@ -87,7 +87,7 @@ require (
 	github.com/modern-go/reflect2 v1.0.3-0.20250322232337-35a7c28c31ee // indirect
 	github.com/monochromegane/go-gitignore v0.0.0-20200626010858-205db1a8cc00 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
-	github.com/muster-project/muster/internal/bundle/modules/kubernetes v0.0.0 // indirect
+	github.com/muster-project/muster/bundle/modules/kubernetes v0.0.0 // indirect
 	github.com/mxk/go-flowrate v0.0.0-20140419014527-cca7078d478f // indirect
 	github.com/opencontainers/cgroups v0.0.6 // indirect
 	github.com/opencontainers/go-digest v1.0.0 // indirect
@@ -193,7 +193,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace github.com/muster-project/muster/internal/bundle/modules/kubernetes => ../kubernetes
+replace github.com/muster-project/muster/bundle/modules/kubernetes => ../kubernetes
 
 // Kubernetes' own go.mod points its staging modules into its tree; outside
 // of it each is a module of its own, released as v0.36.8 along with v1.36.8.

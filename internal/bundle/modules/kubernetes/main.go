@@ -31,7 +31,7 @@ import (
 	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
 	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 
-	"github.com/muster-project/muster/internal/bundle/modules/kubernetes/multicall"
+	"github.com/muster-project/muster/bundle/modules/kubernetes/multicall"
 )
 
 func main() {

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/local-path-provisioner
+module github.com/muster-project/muster/bundle/modules/local-path-provisioner
 
 go 1.26.3
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/metallb
+module github.com/muster-project/muster/bundle/modules/metallb
 
 go 1.26.4
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/metrics-server
+module github.com/muster-project/muster/bundle/modules/metrics-server
 
 go 1.26.4
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/node-exporter
+module github.com/muster-project/muster/bundle/modules/node-exporter
 
 go 1.26.7
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/prometheus
+module github.com/muster-project/muster/bundle/modules/prometheus
 
 go 1.26.7
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/runc
+module github.com/muster-project/muster/bundle/modules/runc
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/traefik
+module github.com/muster-project/muster/bundle/modules/traefik
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/vertical-pod-autoscaler
+module github.com/muster-project/muster/bundle/modules/vertical-pod-autoscaler
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/muster-project/muster/internal/bundle/modules/victoria-logs
+module github.com/muster-project/muster/bundle/modules/victoria-logs
 
 go 1.26.5
 

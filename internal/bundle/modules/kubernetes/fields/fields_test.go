@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "write the files of internal/kube/fields
 // TestFields compares the files of internal/kube/fields with the types of one minor release. It runs in the module of
 // each:
 //
-//	cd internal/bundle/modules/kubernetes-1.37 && go test github.com/muster-project/muster/internal/bundle/modules/kubernetes/fields -update
+//	cd internal/bundle/modules/kubernetes-1.37 && go test github.com/muster-project/muster/bundle/modules/kubernetes/fields -update
 func TestFields(t *testing.T) {
 	for name, config := range map[string]any{"kubelet": kubelet.KubeletConfiguration{}, "scheduler": scheduler.KubeSchedulerConfiguration{}} {
 		want, err := yaml.Marshal(typeOf(reflect.TypeOf(config)))
