@@ -45,15 +45,15 @@ func (s State) refuseSecondCluster(inv inventory.Inventory) error {
 // refuseEmptyControlPlanes returns an error if all control planes are empty, and other hosts have run in the cluster.
 // A plan would begin an empty cluster with new CAs, whose kubelets end all pods.
 func (s State) refuseEmptyControlPlanes(c *Cluster) error {
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		if f, asked := s.Facts[name]; !asked || f.Cluster != "" || f.MarkLost {
 			return nil
 		}
 	}
-	if slices.ContainsFunc(c.Names(), func(name string) bool { return s.Facts[name].Signs }) {
+	if slices.ContainsFunc(c.Inventory.Names(), func(name string) bool { return s.Facts[name].Signs }) {
 		return nil // a control plane has another role in the inventory, which loseRoles refuses
 	}
-	left := slices.DeleteFunc(c.Names(), func(name string) bool {
+	left := slices.DeleteFunc(c.Inventory.Names(), func(name string) bool {
 		f := s.Facts[name]
 		return f.Cluster != c.Inventory.Cluster || !f.KubeletRuns && !f.Database
 	})

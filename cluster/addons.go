@@ -17,9 +17,9 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
-// LostAddons returns the names of the add-ons that a cluster had with a former inventory, and that
+// lostAddons returns the names of the add-ons that a cluster had with a former inventory, and that
 // the present one switches off.
-func LostAddons(former, present inventory.Inventory) []string {
+func lostAddons(former, present inventory.Inventory) []string {
 	var lost []string
 	for _, a := range former.Addons {
 		if _, on := present.Addon(a.Name); !on {

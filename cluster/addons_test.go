@@ -40,7 +40,7 @@ func TestBundleLacksAnAddon(t *testing.T) {
 	delete(b, "metrics-server")
 	s.Artifacts = b
 	for _, g := range []cluster.Goal{cluster.Converge{}, cluster.Standby{}, s.restore()} {
-		if err := s.Validate(g); err == nil || !strings.Contains(err.Error(), "the bundle has no metrics-server") {
+		if _, err := s.Cluster.Plan(s.State, g); err == nil || !strings.Contains(err.Error(), "the bundle has no metrics-server") {
 			t.Errorf("%T: %v", g, err)
 		}
 	}

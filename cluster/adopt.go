@@ -36,7 +36,7 @@ func (Adopt) installs() {}
 
 // guard allows an adoption that has begun.
 func (Adopt) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.own(inv, names(inv.Hosts)), s.keepsNetwork(inv))
+	return cmp.Or(s.own(inv, inv.Names()), s.keepsNetwork(inv))
 }
 
 func (Adopt) validate(inventory.Inventory) error { return nil }
@@ -68,7 +68,7 @@ func (s State) refuseDuringAdoption() error {
 // assess adds what is needed of the API, which it reads with kubeadm's credentials.
 func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 	var servers []string
-	for _, name := range c.Names() {
+	for _, name := range c.Inventory.Names() {
 		if s.Facts[name].Kubeadm.Has(inventory.APIServer) {
 			servers = append(servers, name)
 		}
@@ -110,12 +110,12 @@ func (Adopt) phases(c *Cluster, s State) phases.Cluster {
 // drained returns the nodes whose pods cannot continue, and can move to another one.
 func (Adopt) drained(c *Cluster, s State) []string {
 	s.Nodes = nil // the inventory decides
-	return slices.DeleteFunc(c.Names(), func(name string) bool { return !adopt.Restarts(s.Facts[name]) || !s.replaceable(c.Inventory, name) })
+	return slices.DeleteFunc(c.Inventory.Names(), func(name string) bool { return !adopt.Restarts(s.Facts[name]) || !s.replaceable(c.Inventory, name) })
 }
 
 // unsettled returns the workloads that were not ready before the first run.
 func (Adopt) unsettled(c *Cluster, s State) []string {
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		if f := s.Facts[name]; f.Adopting && f.Kubeadm != nil {
 			return f.Kubeadm.Unsettled
 		}
@@ -123,15 +123,15 @@ func (Adopt) unsettled(c *Cluster, s State) []string {
 	return s.Impact.Workloads.Unsettled()
 }
 
-// Findings returns what is in the way of the adoption, or lost or interrupted by it.
-func (g Adopt) Findings(c *Cluster, s State) ([]preflight.Finding, error) {
-	if err := errors.Join(s.Unreachable(c.Names()...), s.own(c.Inventory, c.Names()), s.Etcd.NoBundle); err != nil {
+// findings returns what is in the way of the adoption, or lost or interrupted by it.
+func (g Adopt) findings(c *Cluster, s State) ([]preflight.Finding, error) {
+	if err := errors.Join(s.Unreachable(c.Inventory.Names()...), s.own(c.Inventory, c.Inventory.Names()), s.Etcd.NoBundle); err != nil {
 		return nil, err
 	}
 	findings, err := adopt.Check(g.phases(c, s), s.Kubeadm, s.Etcd.Bundle, g.Ignore)
 	hosts := s
 	hosts.Facts = adopt.AsInstalled(c.Inventory, s.Facts)
-	return slices.Concat(findings, c.Findings(hosts, c.Names(), g.Ignore), upgrade.Accept(s.interrupted(g.drained(c, s), g.Drain), g.Ignore...)), err
+	return slices.Concat(findings, hosts.Findings(c.Inventory, c.Inventory.Names(), g.Ignore), upgrade.Accept(s.interrupted(g.drained(c, s), g.Drain), g.Ignore...)), err
 }
 
 var kindAdopt = declareGoal("Adopt", ungated,
@@ -145,7 +145,7 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	if s.Adopted() {
 		return plan.Plan{Cluster: c.Inventory.Cluster}, nil
 	}
-	findings, err := g.Findings(c, s)
+	findings, err := g.findings(c, s)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -158,8 +158,8 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	return adopt.Adoption{Drained: g.drained(c, s), Drain: g.Drain, Unsettled: g.unsettled(c, s)}.Plan(g.phases(c, s))
 }
 
-// Announce returns paragraphs about what the adoption does and interrupts.
-func (g Adopt) Announce(c *Cluster, s State) []string {
+// announce returns paragraphs about what the adoption does and interrupts.
+func (g Adopt) announce(c *Cluster, s State) []string {
 	if s.refuseDuringAdoption() != nil {
 		return []string{"The adoption from kubeadm resumes where it stopped."}
 	}
@@ -167,7 +167,7 @@ func (g Adopt) Announce(c *Cluster, s State) []string {
 	if drained := g.drained(c, s); len(drained) > 0 {
 		pods = fmt.Sprintf("Running pods continue, except on %s, where they are drained.", prose.ShortList(drained))
 	}
-	control := c.ControlPlanes()
+	control := c.Inventory.ControlPlanes()
 	api := "While one API server restarts, its clients use the others. Clients outside the cluster need a load balancer for that."
 	if len(control) == 1 {
 		api = "With one control plane the API does not answer while they start, usually for 5 to 20 seconds. Pods and Services keep working."

@@ -41,7 +41,7 @@ func TestInitAndAdoptRefuseEachOthersHosts(t *testing.T) {
 	f := s.Facts["w-1"]
 	f.Kubeadm = &facts.Kubeadm{Runs: true}
 	s.Facts["w-1"] = f
-	if found := c.Findings(s, []string{"w-1"}, nil); len(found) == 0 || !strings.Contains(found[0].Measured, "`muster adopt`") {
+	if found := s.Findings(c.Inventory, []string{"w-1"}, nil); len(found) == 0 || !strings.Contains(found[0].Measured, "`muster adopt`") {
 		t.Errorf("init: %+v", found)
 	}
 }

@@ -57,12 +57,12 @@ func (s State) emulate(inv inventory.Inventory) templates.Emulation {
 	return ""
 }
 
-// PreviousVersion returns the version of Kubernetes before the last upgrade: the latest one on
+// versionBefore returns the version of Kubernetes before the last upgrade: the latest one on
 // the control planes that is older than the programs that run, or than the inventory's version
 // if an upgrade to that has begun. It returns "" if there is none.
-func (c *Cluster) PreviousVersion(s State) string {
+func (c *Cluster) versionBefore(s State) string {
 	var installed, running, before []string
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		installed = append(installed, s.Facts[name].Kubernetes...)
 	}
 	for _, p := range s.running(c.Inventory) {

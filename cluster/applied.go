@@ -85,7 +85,7 @@ func (v revision) outdated(runs []history.Run) bool {
 func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 	var newest facts.InventoryCopy
 	var on string
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		if f := s.Facts[name]; f.Cluster == c.Inventory.Cluster && f.Inventory.Written.After(newest.Written) {
 			newest, on = f.Inventory, name
 		}

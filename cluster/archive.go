@@ -42,7 +42,7 @@ func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig, unverified boo
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(a.CheckAuthor(phases.PKI(pki.Kubernetes.KeyFile()), own), kube.defaults(name)); err != nil {
+	if err := errors.Join(a.CheckAuthor(phases.PKI(pki.Kubernetes.KeyFile()), own), kube.SetDefaults(name)); err != nil {
 		return err
 	}
 	// The entry is replaced after the restore, which must not fail then.

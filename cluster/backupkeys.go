@@ -3,17 +3,13 @@
 package cluster
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/system/userdir"
 	"github.com/muster-project/muster/inventory"
 )
@@ -23,6 +19,7 @@ var creatingKey sync.Mutex
 
 // operatorKeys is what the private keys on this computer add to the backups of a cluster.
 type operatorKeys struct {
+	own    string // the default of Cluster.BackupKey; may be empty
 	ssh    string // a further recipient; may be empty
 	tokens []backup.Token
 }
@@ -38,7 +35,7 @@ func (c *Cluster) chooseBackupKey(s State, create bool) error {
 	}
 	encrypted := backup.Entry{Recipients: c.recipients(s)}
 	keys, _ := DefaultKeys() // an operator needs no private key to change a cluster
-	for _, key := range c.WithLoginKeys(keys) {
+	for _, key := range backups.WithLoginKeys(c.Inventory, c.Options.SSH.Home, keys) {
 		token, ok := backup.TokenOf(key, c.Inventory.Cluster)
 		if ok && !slices.Contains(c.operator.tokens, token) && encrypted.CheckKeys([]age.Identity{key}) == nil {
 			c.operator.tokens = append(c.operator.tokens, token)
@@ -57,7 +54,7 @@ func (c *Cluster) sshRecipient() string {
 			inCluster = append(inCluster, recipient)
 		}
 	}
-	for _, path := range c.loginKeyFiles() {
+	for _, path := range backups.LoginKeyFiles(c.Inventory, c.Options.SSH.Home) {
 		if recipient, ok := backup.SSHRecipient(path); ok && !slices.Contains(inCluster, recipient) {
 			return recipient
 		}
@@ -65,37 +62,7 @@ func (c *Cluster) sshRecipient() string {
 	return ""
 }
 
-// loginKeyFiles returns the SSH keys that the inventory names for the control planes, or else the default ones.
-func (c *Cluster) loginKeyFiles() []string {
-	var paths []string
-	for _, h := range c.Inventory.WithRole(inventory.ControlPlane) {
-		for _, key := range h.SSH.Keys {
-			if path := inventory.ExpandHome(key, c.Options.SSH.Home); !slices.Contains(paths, path) {
-				paths = append(paths, path)
-			}
-		}
-	}
-	if len(paths) == 0 && c.Options.SSH.Home != "" {
-		return defaultSSHKeys(c.Options.SSH.Home)
-	}
-	return paths
-}
-
-func defaultSSHKeys(home string) []string {
-	return []string{filepath.Join(home, ".ssh/id_ed25519"), filepath.Join(home, ".ssh/id_rsa")}
-}
-
-// WithLoginKeys adds the SSH keys of the inventory to some private keys, as backups may be encrypted to one of them.
-func (c *Cluster) WithLoginKeys(keys []age.Identity) []age.Identity {
-	for _, path := range c.loginKeyFiles() {
-		if some, err := backup.LoadIdentities(path); err == nil { // not every key that logs in can decrypt
-			keys = slices.Concat(keys, some)
-		}
-	}
-	return keys
-}
-
-// chooseOwnKey sets BackupKey to the operator's if the cluster would have no backups otherwise.
+// chooseOwnKey chooses the operator's key if the cluster would have no backups otherwise.
 func (c *Cluster) chooseOwnKey(s State, create bool) error {
 	if c.ManualBackups || len(c.recipients(s)) > 0 {
 		return nil
@@ -107,37 +74,11 @@ func (c *Cluster) chooseOwnKey(s State, create bool) error {
 		return err
 	}
 	var created bool
-	c.BackupKey, created, err = backup.OperatorKey(path, create)
+	c.operator.own, created, err = backup.OperatorKey(path, create)
 	if created {
 		c.emit(EventKeyCreated, "backups of the cluster are encrypted for a new key in "+path+": keep a copy of the key elsewhere, because the backups cannot be opened without it")
 	}
 	return err
-}
-
-// DefaultKeys reads the private keys that usually open backups: muster's own, and those for SSH. Some may
-// have a passphrase, which is an error only if there is no other one.
-func DefaultKeys() ([]age.Identity, error) {
-	var all []age.Identity
-	own, err := userdir.BackupKey()
-	if err != nil {
-		return nil, err
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return nil, fmt.Errorf("find the key of the backup: %w", err)
-	}
-	var problems []error
-	for _, path := range append([]string{own}, defaultSSHKeys(home)...) {
-		some, err := backup.LoadIdentities(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			problems = append(problems, err)
-		}
-		all = append(all, some...)
-	}
-	if len(all) == 0 {
-		return nil, errors.Join(append(problems, fmt.Errorf("there is no key that could open the backup in %s or ~/.ssh: name one with --key", own))...)
-	}
-	return all, nil
 }
 
 // keys returns the named private keys, or the default ones if there are none, and those of the inventory.
@@ -145,7 +86,7 @@ func (c *Cluster) keys(named []age.Identity) (all []age.Identity, err error) {
 	if len(named) == 0 {
 		named, err = DefaultKeys()
 	}
-	if all = c.WithLoginKeys(named); len(all) == 0 {
+	if all = backups.WithLoginKeys(c.Inventory, c.Options.SSH.Home, named); len(all) == 0 {
 		return nil, err
 	}
 	return all, nil
@@ -158,3 +99,6 @@ func (c *Cluster) source() []byte {
 	}
 	return c.Source
 }
+
+// DefaultKeys reads the private keys that usually open backups: muster's own, and those for SSH.
+func DefaultKeys() ([]age.Identity, error) { return backups.DefaultKeys() }

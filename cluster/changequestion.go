@@ -48,7 +48,7 @@ func (c *Cluster) olderRuntime(s State) string {
 	if c.Artifacts == nil {
 		return ""
 	}
-	for _, host := range c.Names() {
+	for _, host := range c.Inventory.Names() {
 		f := s.Facts[host]
 		for _, program := range []struct{ name, installed string }{{"containerd", f.Runtime.Containerd}, {"runc", f.Runtime.Runc}} {
 			a, err := c.Artifacts.Lookup(bundle.NameFor(program.name, f.Arch))

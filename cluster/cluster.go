@@ -22,15 +22,15 @@ type Cluster struct {
 	Artifacts phases.Artifacts // a *bundle.Bundle
 	Pool      *hostconn.Pool
 	// LeaveOut reports whether Observe goes on without a host that returned err. Nil
-	// is never: then nothing is uploaded to any host while one cannot be reached. Workflows set it.
+	// is never: then nothing is uploaded to any host while one cannot be reached. Workflows have their own rules.
 	LeaveOut func(h inventory.Host, err error) bool
 	// Source is the inventory file as its author has written it, or in normal form if it has a base file, for the backups.
 	// nil is the normal form.
 	Source []byte
 	// BackupKey is the public key to which backups are encrypted if neither the inventory
-	// nor a control plane has one. Observe sets it to that of the program muster, which it creates if necessary.
+	// nor a control plane has one. Empty means that of the program muster, which is created if necessary.
 	BackupKey string
-	// ManualBackups is set by a caller that chooses BackupKey, and calls SaveBackups before a Reset, or wants
+	// ManualBackups is set by a caller that chooses BackupKey, and saves the backups before a Reset, or wants
 	// no backups. Observe and Run write nothing on this computer then.
 	ManualBackups bool
 	// Command is what the operator has entered, without secrets, for the records of runs.
@@ -41,6 +41,8 @@ type Cluster struct {
 	Options Options
 
 	opened time.Time
+	// called is set once a method has used the connections; see refresh.
+	called bool
 	// operator is what the private keys on this computer add to backups.
 	operator operatorKeys
 	// sealed keeps plans from decrypting the user's files, and from reading archives of images.
@@ -50,25 +52,9 @@ type Cluster struct {
 	unlock, stopWatch func() // may be nil
 }
 
-// Names returns the names of all hosts of the inventory.
-func (c *Cluster) Names() []string { return names(c.Inventory.Hosts) }
-
-// ControlPlanes returns the names of the hosts with an API server.
-func (c *Cluster) ControlPlanes() []string {
-	return names(c.Inventory.WithRole(inventory.ControlPlane))
-}
-
-func names(hosts []inventory.Host) []string {
-	all := make([]string, len(hosts))
-	for i, h := range hosts {
-		all[i] = h.Name
-	}
-	return all
-}
-
-// Preview returns which steps of a plan would change something. It changes nothing
+// preview returns which steps of a plan would change something. It changes nothing
 // and waits for no condition.
-func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error) {
+func (c *Cluster) preview(ctx context.Context, p plan.Plan) (plan.Report, error) {
 	runner := plan.Runner{Agent: c.Pool.Inspecting, Check: true}
 	if p.Goal == kindApply.name {
 		runner.Done = c.Pool.Done(ctx, p)
@@ -79,7 +65,7 @@ func (c *Cluster) Preview(ctx context.Context, p plan.Plan) (plan.Report, error)
 // Run executes a plan and passes what happens to events, one call at a time, unless
 // that is nil. It connects to all hosts of the plan first: with one that cannot be
 // reached the error is ErrNothingChanged. When ctx ends, hosts may still be in the
-// middle of a step; see End. Hosts keep a record of the run; see History.
+// middle of a step. Hosts keep a record of the run.
 func (c *Cluster) Run(ctx context.Context, p plan.Plan, events func(plan.Event)) (plan.Report, error) {
 	if err := c.Pool.Connect(ctx, p.Hosts()); err != nil {
 		return plan.Report{}, errors.Join(err, ErrNothingChanged)
@@ -120,16 +106,6 @@ func (c *Cluster) nothingToDo(ctx context.Context, p plan.Plan) map[plan.ID]bool
 		}
 	}
 	return c.Pool.AllDone(ctx, p)
-}
-
-// End disconnects the hosts after a run was interrupted, and waits until each has
-// ended the step that it is in. ended is called for each one, unless it is nil. Hosts
-// that are still busy when ctx ends are in a *BusyError.
-func (c *Cluster) End(ctx context.Context, ended func(host string)) error {
-	if busy := c.Pool.End(ctx, ended); len(busy) > 0 {
-		return &BusyError{busy}
-	}
-	return nil
 }
 
 // union returns the names of both lists, sorted, each once.

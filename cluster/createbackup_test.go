@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"testing"
+
+	"github.com/muster-project/muster/internal/backups"
 )
 
 // busyBackups is a control plane whose backup has already begun, and will fail. The next one succeeds.
@@ -31,7 +33,7 @@ func (b *busyBackups) Run(_ context.Context, _ string, argv ...string) ([]byte, 
 
 func TestNewBackupFollowsOneThatHasBegun(t *testing.T) {
 	host := &busyBackups{}
-	if made, err := createBackup(t.Context(), host, "cp-1"); err != nil || !made.Restorable {
+	if made, err := backups.CreateOn(t.Context(), host, "cp-1"); err != nil || !made.Restorable {
 		t.Errorf("got %+v, %v", made, err)
 	}
 	if host.requested != 2 {

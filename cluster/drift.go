@@ -16,7 +16,6 @@ import (
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/text/prose"
-	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -46,8 +45,8 @@ func (c *Cluster) Drift(ctx context.Context, g Converge) (Drift, error) {
 	if c.retired != nil {
 		return c.newDrift(), c.retired
 	}
-	c.reconnect(func(inventory.Host, error) bool { return true })
-	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
+	c, done := c.asGuest()
+	defer done()
 	c.LoadMembers(ctx)
 	s, err := c.observe(ctx)
 	d, err := c.compare(ctx, s, err, g)
@@ -62,21 +61,20 @@ func (c *Cluster) newDrift() Drift {
 // compare is Drift for the results of observe.
 func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (Drift, error) {
 	d := c.newDrift()
-	defer func(key string) { c.BackupKey = key }(c.BackupKey)
 	_ = c.chooseOwnKey(s, false) // used only if the control planes have lost their configuration of backups
 	d.addLeftOut(s)
 	if err == nil && d.addUninstalled(s) {
 		return d, nil
 	}
 	if err == nil {
-		err = s.own(c.Inventory, c.Names())
+		err = s.own(c.Inventory, c.Inventory.Names())
 	}
 	if err == nil {
 		s, err = c.Assess(ctx, s, g)
 	}
 	var f Forecast
 	if err == nil {
-		f, err = c.Forecast(ctx, s, g)
+		f, err = c.forecast(ctx, s, g)
 	}
 	d.addReport(f.Report)
 	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
@@ -86,7 +84,7 @@ func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (
 		d.addUnanswered(c, s)
 		return d, context.Cause(ctx)
 	}
-	for _, name := range s.remaining(c.Names()) {
+	for _, name := range s.remaining(c.Inventory.Names()) {
 		d.Unknown[name] = "it was not compared"
 	}
 	if ctx.Err() == nil && (errors.Is(err, hostconn.ErrOtherRelease) || errors.Is(err, hostconn.ErrNotInstalled)) {
@@ -138,7 +136,7 @@ func (d *Drift) addUnanswered(c *Cluster, s State) {
 	default:
 		return
 	}
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		d.Unknown[name] = cmp.Or(d.Unknown[name], reason)
 	}
 }

@@ -39,7 +39,7 @@ type drill struct {
 func (c *Cluster) beginDrill(ctx context.Context, former inventory.Inventory) (drill, error) {
 	var d drill
 	unused := c.unusedHosts(ctx)
-	if !slices.ContainsFunc(c.ControlPlanes(), func(name string) bool { return slices.Contains(unused, name) }) {
+	if !slices.ContainsFunc(c.Inventory.ControlPlanes(), func(name string) bool { return slices.Contains(unused, name) }) {
 		return d, &RefusedError{"a drill", fmt.Sprintf("needs a machine without a cluster, and each control plane in %s has one or does not answer: "+
 			"in a copy of that file, set the address and the login of a new machine for one of them", c.File)}
 	}
@@ -69,8 +69,8 @@ func (c *Cluster) unusedHosts(ctx context.Context) []string {
 	var asked sync.WaitGroup
 	for i, h := range c.Inventory.Hosts {
 		asked.Go(func() {
-			_, unmarked := c.shell().Run(ctx, h.Name, "test", "-e", facts.ClusterFile)
-			_, settled := c.shell().Run(ctx, h.Name, "test", "-e", templates.RestoringPath)
+			_, unmarked := query.Shell(c.Pool).Run(ctx, h.Name, "test", "-e", facts.ClusterFile)
+			_, settled := query.Shell(c.Pool).Run(ctx, h.Name, "test", "-e", templates.RestoringPath)
 			exit, answered := errors.AsType[*remote.ExitError](unmarked)
 			if h.Pool == "" && (answered && exit.Code == 1 || settled == nil) {
 				unused[i] = h.Name
@@ -134,7 +134,7 @@ func yamlValue(mapping *yaml.Node, key string) *yaml.Node {
 // question describes the drill.
 func (d drill) question(c *Cluster) string {
 	text := fmt.Sprintf("This starts a copy of cluster %s on %s, for a drill. The cluster's pods start on the workers among them, and use your real databases and mail servers if they reach them.",
-		c.Inventory.Cluster, prose.ShortList(c.withAddresses(c.Names())))
+		c.Inventory.Cluster, prose.ShortList(c.withAddresses(c.Inventory.Names())))
 	if len(d.leftOut) > 0 {
 		text += fmt.Sprintf("\n%s becomes the inventory of the drill, without %s. Its present content is kept in %s.", c.File, prose.ShortList(d.leftOut), c.File+beforeDrill)
 	}
@@ -172,7 +172,7 @@ func (c *Cluster) awaitOwnServers(ctx context.Context) error {
 	own := ports.Group{Hosts: c.Inventory.WithRole(inventory.ControlPlane)}.Addresses()
 	report := func(waitsFor string) { c.emit(EventProgress, waitsFor) }
 	return poll.Within(ctx, c.healthTimeout(), report, func(ctx context.Context) (string, error) {
-		api := query.FromAny(ctx, c.Inventory, c.ControlPlanes(), c.Pool)
+		api := query.FromAny(ctx, c.Inventory, c.Inventory.ControlPlanes(), c.Pool)
 		listed, err := kube.Read[endpointSlice](api, kube.In(kube.EndpointSlices, "default")+"/kubernetes")
 		if err != nil {
 			return "the API servers of the drill cannot be listed yet: " + err.Error(), nil

@@ -6,17 +6,18 @@ import (
 	"context"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/templates"
 )
 
-// TryPodAddresses tests whether the network between the named nodes, or all, and their neighbours carries packets
+// tryPodAddresses tests whether the network between the named nodes, or all, and their neighbours carries packets
 // with the addresses of pods, if the cluster would send such packets. It returns the state with the result, by which
 // Plan chooses the encapsulation of a new cluster. TryPorts includes it.
-func (c *Cluster) TryPodAddresses(ctx context.Context, s State, hosts ...string) (State, error) {
+func (c *Cluster) tryPodAddresses(ctx context.Context, s State, hosts ...string) (State, error) {
 	inv := s.encapsulated(c.Inventory)
-	ways := preflight.PodWays(inv, s.remaining(c.involved(hosts)))
+	ways := preflight.PodWays(inv, s.remaining(query.Involved(c.Inventory, hosts)))
 	var err error
 	s.DropsPods, err = c.Pool.DropsPods(ctx, ways, inv.Network.Pods)
 	return s, err
@@ -44,8 +45,8 @@ func (s State) needsEncapsulation(inv inventory.Inventory) (recorded, found bool
 	return recorded, !exists && len(s.DropsPods) > 0
 }
 
-// AnnounceEncapsulation returns one line if a new cluster gets encapsulation because of its network, and "" otherwise.
-func (c *Cluster) AnnounceEncapsulation(s State) string {
+// announceEncapsulation returns one line if a new cluster gets encapsulation because of its network, and "" otherwise.
+func (c *Cluster) announceEncapsulation(s State) string {
 	if _, found := s.needsEncapsulation(c.Inventory); found {
 		return "The network drops packets with pods' addresses: using `encapsulation: always`."
 	}

@@ -73,7 +73,7 @@ func TestEncapsulationFollowsTheNetwork(t *testing.T) {
 			if want := fmt.Sprint(c.encapsulates, c.records, c.announced); got != want {
 				t.Errorf("encapsulates, records, announced: %s, want %s", got, want)
 			}
-			if warnings := planner.Warnings(s, planner.Names(), nil); !strings.Contains(fmt.Sprint(warnings), c.warned) || c.warned == "" && len(warnings) > 0 {
+			if warnings := planner.Warnings(s, planner.Inventory.Names(), nil); !strings.Contains(fmt.Sprint(warnings), c.warned) || c.warned == "" && len(warnings) > 0 {
 				t.Errorf("warnings: %v", warnings)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/text/nearest"
@@ -83,13 +84,6 @@ type QuorumError struct {
 func (e *QuorumError) Error() string { return "etcd: " + e.Reason }
 func (e *QuorumError) Unwrap() error { return e.Err }
 
-// BusyError names the hosts that go on with a step after a run was interrupted.
-type BusyError struct{ Hosts []string }
-
-func (e *BusyError) Error() string {
-	return strings.Join(e.Hosts, ", ") + " did not end the current step in time"
-}
-
 // NoHostError is the name of a host that the inventory does not have.
 type NoHostError struct {
 	Host string
@@ -116,13 +110,6 @@ type NoClusterError struct{ Host string }
 
 func (e *NoClusterError) Error() string {
 	return e.Host + ": there is no cluster on it yet: `muster init` installs one"
-}
-
-// ForeignError is a host of another cluster than the inventory's.
-type ForeignError struct{ Host, Has, Wants string }
-
-func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s belongs to cluster %s, the inventory is of cluster %s: use the other cluster's file, or restore `cluster: %[2]s` if that was edited", e.Host, e.Has, e.Wants)
 }
 
 // RefusedError is a host to which a goal does not apply.
@@ -154,3 +141,14 @@ func (e *UnfitError) Error() string {
 	}
 	return strings.Join(all, "; ")
 }
+
+type (
+	// HostError is the error of one host.
+	HostError = hostconn.HostError
+	// BusyError names the hosts that continue with a step after a run was interrupted.
+	BusyError = hostconn.BusyError
+	// ForeignError is a host of another cluster than the inventory's.
+	ForeignError = query.ForeignError
+	// RenamedError is a machine that has another name in the inventory than in its cluster.
+	RenamedError = query.RenamedError
+)

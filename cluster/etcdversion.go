@@ -74,7 +74,7 @@ func (s State) etcdChange(inv inventory.Inventory) (phase.Change, error) {
 		}
 	}
 	if s.Members == nil {
-		if err := s.Unreachable(names(inv.WithRole(inventory.Etcd))...); err != nil {
+		if err := s.Unreachable(inventory.Names(inv.WithRole(inventory.Etcd))...); err != nil {
 			return change, err
 		}
 	}
@@ -141,8 +141,8 @@ func (c *Cluster) etcdUpgrade(s State) (phase.Change, error) {
 	return change, err
 }
 
-// UpgradesEtcd reports whether UpgradeEtcd comes before a goal, as a run of its own.
-func (c *Cluster) UpgradesEtcd(s State, g Goal) bool {
+// upgradesEtcd reports whether UpgradeEtcd comes before a goal, as a run of its own.
+func (c *Cluster) upgradesEtcd(s State, g Goal) bool {
 	change, err := c.etcdUpgrade(s)
 	return isWholeApply(g) && err == nil && len(change.Members) > 0
 }
@@ -154,9 +154,9 @@ func isWholeApply(g Goal) bool {
 
 func (g Converge) whole() bool { return len(g.Hosts) == 0 && g.Phase == "" && !g.Older }
 
-// AnnounceEtcd returns what happens to the minor version of etcd before a goal, or why it is not
+// announceEtcd returns what happens to the minor version of etcd before a goal, or why it is not
 // that of the bundle afterwards; "" if there is nothing to report.
-func (c *Cluster) AnnounceEtcd(s State, g Goal) string {
+func (c *Cluster) announceEtcd(s State, g Goal) string {
 	if !isWholeApply(g) || s.etcdFits() != nil {
 		return ""
 	}
@@ -235,7 +235,7 @@ func (g Converge) withEtcd(c *Cluster, s State, p plan.Plan) (plan.Plan, error) 
 		return p, nil
 	}
 	older, same, _ := s.etcdVersions()
-	if len(older) > 0 && len(same) > 0 && len(s.changing(c.Inventory, upgrade.APIServer)) > 0 && !c.UpgradesEtcd(s, g) {
+	if len(older) > 0 && len(same) > 0 && len(s.changing(c.Inventory, upgrade.APIServer)) > 0 && !c.upgradesEtcd(s, g) {
 		return plan.Plan{}, &RefusedError{changeTo(c.Inventory), "has to wait for the upgrade of etcd, which has begun and needs all members: " +
 			"set `kubernetes:` to the version that the cluster has, repair or replace them, and run `muster apply`"}
 	}
@@ -256,7 +256,7 @@ func (DowngradeEtcd) kind() goalKind { return kindDowngradeEtcd }
 func (DowngradeEtcd) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (DowngradeEtcd) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := errors.Join(s.requireRunning(c.Inventory), s.refuseDuringRestore(), s.Etcd.NoBundle); err != nil {
+	if err := errors.Join(s.Running(c.Inventory), s.refuseDuringRestore(), s.Etcd.NoBundle); err != nil {
 		return plan.Plan{}, err
 	}
 	to, what := query.MinorOf(s.Etcd.Bundle), "the return to etcd "+s.Etcd.Bundle

@@ -264,7 +264,7 @@ func (p *programs) Run(_ context.Context, host string, argv ...string) ([]byte, 
 
 func TestInstalledVersionsOfEtcd(t *testing.T) {
 	s := newSim(t, stacked(3, 1)...)
-	have, err := cluster.ObserveWith(t.Context(), &programs{codes: map[string]int{"cp-2": 2, "cp-3": 127}}, s.Inventory, nil, s.Names())
+	have, err := cluster.ObserveWith(t.Context(), &programs{codes: map[string]int{"cp-2": 2, "cp-3": 127}}, s.Inventory, nil, s.Inventory.Names())
 	if want := map[string]string{"cp-1": "3.7.5", "cp-2": "3.6.16"}; err != nil || !maps.Equal(have.Etcd.Installed, want) {
 		t.Errorf("got %v, %v", have.Etcd.Installed, err)
 	}

@@ -53,6 +53,12 @@ func (c *Cluster) send(e Event) {
 	}
 }
 
+func (c *Cluster) sendAll(events []Event) {
+	for _, e := range events {
+		c.send(e)
+	}
+}
+
 // emit sends a text, unless it is empty.
 func (c *Cluster) emit(kind EventKind, text string) {
 	if text != "" {

@@ -49,8 +49,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	if c.retired != nil || c.Artifacts == nil || c.Options.Need != NeedAll {
 		return c.explain(ctx, hosts, comparison{})
 	}
-	quiet := *c
-	quiet.LeaveOut = func(inventory.Host, error) bool { return true }
+	quiet := c.leavingOut(anyFailure)
 	quiet.Options.Events = func(Event) {}
 	quiet.sealed = true // sops may ask for a PIN, and archives may be large or on another computer
 	s, err := quiet.observe(ctx)
@@ -63,7 +62,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 
 // explain returns the findings about a comparison with the inventory, and about failed runs on the named hosts.
 func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparison) map[string][]*diagnose.Finding {
-	found := c.failedRuns(ctx, union(hosts, c.ControlPlanes()))
+	found := c.failedRuns(ctx, union(hosts, c.Inventory.ControlPlanes()))
 	s, d, err := compared.state, compared.drift, compared.err
 	if host, f := s.lostKeysFinding(c.Inventory); f != nil {
 		found[host] = append(found[host], f)

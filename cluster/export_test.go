@@ -6,43 +6,19 @@ import (
 	"context"
 
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
-	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
 )
 
 // ObserveWith is Observe with other connections than those of a pool.
 var ObserveWith = observeWithFirewalls
 
-// VulnerabilitiesWith is Vulnerabilities with other connections and another bundle.
-var VulnerabilitiesWith = inspect.FindVulnerabilities
-
 // Ways returns the connections that TryPorts tries.
 func (c *Cluster) Ways(hosts ...string) []facts.Way { return c.ways(State{}, hosts) }
 
-// Involved returns the hosts that Observe asks.
-func (c *Cluster) Involved(hosts ...string) []string { return c.involved(hosts) }
-
-// SurvivalOf is what Status.Survival has.
-var SurvivalOf = health.SurvivalOf
-
-// People returns the people in lines of audit logs.
-var People = people
-
-// DiagnoseService is Cluster.Service with other connections than those of a pool.
-var DiagnoseService = inspect.DiagnoseService
-
-// ConnectivityWith is Cluster.Connectivity with other connections than those of a pool.
-var ConnectivityWith = inspect.TestConnectivity
-
-// BenchWith is Cluster.Bench with other connections than those of a pool.
-var BenchWith = inspect.BenchNetwork
-
 // LastChange returns the runs that an Undo is about.
 var LastChange = lastChange
-
-// PodsWith is Cluster.TestPods with other connections than those of a pool.
-var PodsWith = testPods
 
 // WatchEvents is what Run adds to the events of a plan.
 var WatchEvents = watchEvents
@@ -54,4 +30,30 @@ type NodeEvents = nodeEvents
 func WarningLines(ctx context.Context, api objects.Getter) ([]string, error) {
 	all, err := readWarnings(ctx, api)
 	return all.of(), err
+}
+
+func (c *Cluster) PreviousVersion(s State) string { return c.versionBefore(s) }
+
+func (c *Cluster) AnnounceEncapsulation(s State) string { return c.announceEncapsulation(s) }
+
+func (c *Cluster) UpgradesEtcd(s State, g Goal) bool { return c.upgradesEtcd(s, g) }
+
+func (c *Cluster) AnnounceEtcd(s State, g Goal) string { return c.announceEtcd(s, g) }
+
+func (c *Cluster) WithoutAbsent(s State) (*Cluster, []string) { return c.withoutAbsent(s) }
+
+func (c *Cluster) AnnounceSize(s State, g Goal) string { return c.announceSize(s, g) }
+
+func (c *Cluster) Continues(s State) (bool, error) { return c.continues(s) }
+
+func (c *Cluster) CanContinue(first inventory.Inventory) error { return c.canContinue(first) }
+
+func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
+	return c.announceUpgrade(s, g)
+}
+
+func (c *Cluster) Unfinished(s State, g Goal) error { return c.unfinished(s, g) }
+
+func (c *Cluster) Warnings(s State, hosts, ignore []string) []preflight.Finding {
+	return c.warnings(s, hosts, ignore)
 }

@@ -11,15 +11,16 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/system/userdir"
 )
 
 // secureFirstBackup creates a backup unless the cluster has one, and saves it on this computer unless a second machine
 // has it. It returns Result.BackupKeys. Failures are warnings, because the cluster works.
 func (c *Cluster) secureFirstBackup(ctx context.Context) string {
-	all, _, _ := c.Backups(ctx) // CreateBackup reports a host that does not answer
+	all, _, _ := c.backups().List(ctx) // CreateBackup reports a host that does not answer
 	if len(all) == 0 {
-		created, err := c.CreateBackup(ctx)
+		created, err := c.backups().Create(ctx)
 		if err != nil {
 			c.warn(fmt.Sprintf("the first backup is not complete: %v; `muster backup create` tries again", err))
 		} else {
@@ -39,7 +40,7 @@ func (c *Cluster) secureFirstBackup(ctx context.Context) string {
 	var saved SavedBackup
 	if err == nil {
 		keys, _ := c.keys(nil) // keyPlaces reports a missing one
-		saved, err = c.SaveBackup(ctx, b, dir, keys)
+		saved, err = c.backups().Save(ctx, b, dir, keys)
 	}
 	if err != nil {
 		c.warn(fmt.Sprintf("the first backup is only on %s: %v; `muster backup download` saves it here", b.On, err))
@@ -57,7 +58,7 @@ func (c *Cluster) keyPlaces(b Backup) string {
 			files = append(files, path)
 		}
 	}
-	for _, path := range c.loginKeyFiles() {
+	for _, path := range backups.LoginKeyFiles(c.Inventory, c.Options.SSH.Home) {
 		if recipient, ok := backup.SSHRecipient(path); ok && slices.Contains(b.Recipients, recipient) {
 			files = append(files, path)
 		}

@@ -97,7 +97,7 @@ func (f *fleet) SharedKey(_ context.Context, ca pki.CA) ([]byte, error) {
 // Sign signs on any control plane, as hosts that renew their certificates ask all of them.
 func (f *fleet) Sign(_ context.Context, r pki.Request, csr []byte) ([]byte, error) {
 	var able []*steptest.World
-	for _, name := range f.ControlPlanes() {
+	for _, name := range f.Inventory.ControlPlanes() {
 		if w := f.worlds[name]; w.Exists(phases.PKI(r.CA.KeyFile())) {
 			able = append(able, w)
 		}
@@ -109,7 +109,7 @@ func (f *fleet) Sign(_ context.Context, r pki.Request, csr []byte) ([]byte, erro
 // observe is what cluster.Observe returns now.
 func (f *fleet) observe() {
 	f.State.Time = time.Now().Add(2 * time.Hour) // tokens of service accounts have expired
-	for _, name := range f.ControlPlanes() {
+	for _, name := range f.Inventory.ControlPlanes() {
 		w, facts := f.worlds[name], f.Facts[name]
 		facts.Rotation = map[pki.CA]pki.Replacement{}
 		for _, ca := range pki.Shared() {
@@ -233,7 +233,7 @@ func (f *fleet) started(host string, u step.Unit) {
 	if u.Name != templates.KubeletService || w.Exists(step.KubeletServingCert) {
 		return
 	}
-	control := slices.DeleteFunc(f.ControlPlanes(), func(name string) bool {
+	control := slices.DeleteFunc(f.Inventory.ControlPlanes(), func(name string) bool {
 		return f.worlds[name].Units.StartedOn[templates.ControllerManagerService] == ""
 	})
 	leader := f.worlds[control[f.rand.IntN(len(control))]]

@@ -62,9 +62,8 @@ type varying interface {
 	whole() bool // whether it changes all of the cluster, also the version of etcd
 }
 
-// Validate returns the errors of Plan that no state of the cluster changes, so that a
-// caller can report them before it connects to hosts.
-func (c *Cluster) Validate(g Goal) error {
+// validate is Validate, and checks that the bundle has what the goal installs.
+func (c *Cluster) validate(g Goal) error {
 	if err := g.validate(c.Inventory); err != nil || c.Artifacts == nil {
 		return err
 	}
@@ -78,10 +77,11 @@ func (c *Cluster) Validate(g Goal) error {
 // the state leaves out are not part of the plan. Beside an error there may be a plan:
 // what would be done if the reason for the error were gone. It must not be run.
 func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
-	if err := cmp.Or(c.Validate(g), s.identified(c.Inventory, g)); err != nil {
+	if err := cmp.Or(c.validate(g), s.identified(c.Inventory, g)); err != nil {
 		return plan.Plan{}, err
 	}
 	indexed := *c
+	indexed.operator = *cmp.Or(s.operator, &c.operator)
 	s, inv := s.postponePolicies(s.encapsulated(c.Inventory))
 	indexed.Inventory = inv.Indexed()
 	p, err := g.plan(&indexed, s)
@@ -139,7 +139,7 @@ func (Converge) installs() {}
 
 // guard leaves another cluster to preflight, which reports it with all other findings.
 func (Converge) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.renamed(inv, names(inv.Hosts)), s.refuseDuringAdoption(), s.keepsNetwork(inv))
+	return cmp.Or(s.renamed(inv, inv.Names()), s.refuseDuringAdoption(), s.keepsNetwork(inv))
 }
 
 func (g Converge) validate(inv inventory.Inventory) error {
@@ -229,14 +229,14 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 		return p, err
 	}
 	if len(g.Hosts) > 0 {
-		if err := s.requireRunning(c.Inventory); err != nil {
+		if err := s.Running(c.Inventory); err != nil {
 			return p, err
 		}
 	}
 	if err := c.admitted(s, hosts); err != nil {
 		return p, err
 	}
-	if findings := append(c.Findings(before, hosts, g.Ignore), impact...); preflight.Errors(findings) > 0 {
+	if findings := append(before.Findings(c.Inventory, hosts, g.Ignore), impact...); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
 	return p, g.keepsBackups(s.Applied)
@@ -269,7 +269,7 @@ func (Sample) kind() goalKind { return kindSample }
 func (Sample) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (Sample) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := s.requireRunning(c.Inventory); err != nil {
+	if err := s.Running(c.Inventory); err != nil {
 		return plan.Plan{}, err
 	}
 	p, err := sample.Plan(c.phases(s))
@@ -318,7 +318,7 @@ type Reset struct{}
 
 // guard allows any network.
 func (Reset) guard(inv inventory.Inventory, s State) error {
-	return cmp.Or(s.own(inv, names(inv.Hosts)), s.refuseDuringAdoption())
+	return cmp.Or(s.own(inv, inv.Names()), s.refuseDuringAdoption())
 }
 
 func (Reset) validate(inventory.Inventory) error { return nil }
@@ -330,7 +330,7 @@ func (Reset) kind() goalKind { return kindReset }
 
 func (Reset) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	for _, name := range c.Names() {
+	for _, name := range c.Inventory.Names() {
 		if !s.isLeftOut(name) {
 			p.Tasks = append(p.Tasks, leave.Reset(name))
 		}
@@ -343,19 +343,17 @@ func listed(inv inventory.Inventory, hosts []string) []error {
 	var errs []error
 	for _, name := range hosts {
 		if _, ok := inv.Host(name); !ok {
-			errs = append(errs, &NoHostError{name, names(inv.Hosts)})
+			errs = append(errs, &NoHostError{name, inv.Names()})
 		}
 	}
 	return errs
 }
 
-// Runs returns an error unless the inventory's cluster runs on a control plane.
-func (c *Cluster) Runs(s State) error { return s.requireRunning(c.Inventory) }
-
-// requireRunning keeps the credentials of one cluster from the hosts of another: a control
+// Running returns an error unless the inventory's cluster runs on a control plane.
+// That keeps the credentials of one cluster from the hosts of another: a control
 // plane signs for whichever cluster it has.
-func (s State) requireRunning(inv inventory.Inventory) error {
-	control := names(inv.WithRole(inventory.ControlPlane))
+func (s State) Running(inv inventory.Inventory) error {
+	control := inv.ControlPlanes()
 	if err := s.own(inv, control); err != nil {
 		return err
 	}
@@ -369,3 +367,7 @@ func (s State) requireRunning(inv inventory.Inventory) error {
 	}
 	return err
 }
+
+// Validate returns what is wrong with a goal in any state of the inventory's cluster, so that a caller can report
+// it before it connects to hosts.
+func Validate(inv inventory.Inventory, g Goal) error { return g.validate(inv) }

@@ -189,7 +189,7 @@ func TestPlanCountsHostsThatAreDown(t *testing.T) {
 
 // No object of the add-on has the volumes, so that the flag would delete nothing.
 func TestDeleteDataOfLocalPath(t *testing.T) {
-	if err := planner(t).Validate(cluster.Converge{DeleteData: []string{"local-path"}}); err == nil || !strings.Contains(err.Error(), "kubectl delete pvc") {
+	if err := cluster.Validate(planner(t).Inventory, cluster.Converge{DeleteData: []string{"local-path"}}); err == nil || !strings.Contains(err.Error(), "kubectl delete pvc") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -197,7 +197,7 @@ func TestDeleteDataOfLocalPath(t *testing.T) {
 func TestSampleNeedsAWorker(t *testing.T) {
 	c := planner(t)
 	c.Inventory = inventory.Inventory{Hosts: c.Inventory.WithRole(inventory.ControlPlane)}
-	if err := c.Validate(cluster.Sample{}); err == nil || !strings.Contains(err.Error(), "role worker") {
+	if err := cluster.Validate(c.Inventory, cluster.Sample{}); err == nil || !strings.Contains(err.Error(), "role worker") {
 		t.Errorf("got %v", err)
 	}
 }

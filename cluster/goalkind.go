@@ -97,7 +97,7 @@ func (g Converge) kindIn(inv inventory.Inventory, s State, p plan.Plan) goalKind
 		return kindUpgrade
 	case Reinstalls(p) != "":
 		return kindRoles
-	case !s.New(p.Hosts()):
+	case !s.hasNew(p.Hosts()):
 		return g.kind()
 	}
 	for _, f := range s.Facts {

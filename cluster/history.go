@@ -16,17 +16,6 @@ import (
 	"github.com/muster-project/muster/plan/history"
 )
 
-// History returns the runs that have changed the cluster, newest first, from the records of all hosts that answer.
-// The error, beside the runs, joins one *pool.HostError for each host that does not. In large clusters older runs
-// are Shortened; see Record.
-func (c *Cluster) History(ctx context.Context) ([]history.Run, error) { return c.Record(ctx, "") }
-
-// Record is History for the run with the given ID, with all of its tasks. It returns no run if no host has it.
-func (c *Cluster) Record(ctx context.Context, id string) ([]history.Run, error) {
-	byHost, err := c.Pool.History(ctx, c.Names(), id)
-	return history.Merge(byHost), err
-}
-
 // record follows a run, for its end.
 type record struct {
 	run     history.Run
@@ -68,7 +57,7 @@ func (c *Cluster) endRecord(ctx context.Context, r *record, p plan.Plan, failure
 	if failure != nil {
 		r.run.Outcome = history.Failed
 	}
-	err := c.Pool.EndRun(ctx, r.run, union(p.Hosts(), c.ControlPlanes()), func(name string) bool {
+	err := c.Pool.EndRun(ctx, r.run, union(p.Hosts(), c.Inventory.ControlPlanes()), func(name string) bool {
 		h, _ := c.Inventory.Host(name)
 		return r.changed && (r.failed[name] || h.Has(inventory.ControlPlane))
 	})

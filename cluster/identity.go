@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -15,19 +14,8 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/templates"
 )
-
-// RenamedError is a machine that has another name in the inventory than in its cluster. Pods, volumes
-// and members of etcd are found by the name and the machine by its address, so a plan would check
-// one host and change another.
-type RenamedError struct{ Host, Has string }
-
-func (e *RenamedError) Error() string {
-	return fmt.Sprintf("%s: the machine at this address is %s in the cluster: correct the name or the address in the inventory. "+
-		"To rename a host, run `muster remove %[2]s` before the edit and `muster join %[1]s` after it", e.Host, e.Has)
-}
 
 // identified refuses a goal if a machine is not the host that the inventory claims, or has the state of a newer muster.
 func (s State) identified(inv inventory.Inventory, g Goal) error {
@@ -39,25 +27,14 @@ func (s State) identified(inv inventory.Inventory, g Goal) error {
 	if g, is := g.(selfGuarded); is {
 		return g.guard(inv, s)
 	}
-	return cmp.Or(s.own(inv, names(inv.Hosts)), s.refuseDuringAdoption(), s.keepsNetwork(inv))
-}
-
-// checkMark is identified for a command without a plan. A host whose mark cannot be read passes: it has none, or fails later.
-func checkMark(ctx context.Context, r Runner, inv inventory.Inventory, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
-	defer cancel()
-	mark, _ := r.Run(ctx, host, "cat", facts.ClusterFile)
-	s := State{Facts: map[string]facts.Facts{host: {Mark: string(mark), Cluster: facts.ClusterOf(string(mark))}}}
-	return cmp.Or(facts.CheckFormat(string(mark)), s.own(inv, []string{host}))
+	return cmp.Or(s.own(inv, inv.Names()), s.refuseDuringAdoption(), s.keepsNetwork(inv))
 }
 
 // own refuses hosts whose marks have another cluster or name than the inventory.
 func (s State) own(inv inventory.Inventory, hosts []string) error {
 	var errs []error
 	for _, name := range hosts {
-		if has := s.Facts[name].Cluster; has != "" && has != inv.Cluster {
-			errs = append(errs, &ForeignError{name, has, inv.Cluster})
-		}
+		errs = append(errs, query.Foreign(inv, name, s.Facts[name].Cluster))
 	}
 	return errors.Join(append(errs, s.renamed(inv, hosts))...)
 }
@@ -66,10 +43,7 @@ func (s State) own(inv inventory.Inventory, hosts []string) error {
 func (s State) renamed(inv inventory.Inventory, hosts []string) error {
 	var errs []error
 	for _, name := range hosts {
-		f := s.Facts[name]
-		if marked := preflight.HostName(f.Mark); f.Cluster == inv.Cluster && marked != "" && marked != name {
-			errs = append(errs, &RenamedError{name, marked})
-		}
+		errs = append(errs, query.Renamed(inv, name, s.Facts[name].Cluster, s.Facts[name].Mark))
 	}
 	return errors.Join(errs...)
 }
@@ -84,7 +58,7 @@ func (s State) requireKeys(inv inventory.Inventory) error {
 		}
 		ran = ran || f.Database || f.Served
 	}
-	control := names(inv.WithRole(inventory.ControlPlane))
+	control := inv.ControlPlanes()
 	for _, name := range control {
 		if lost := s.Facts[name].LostKeys; ran && len(lost) > 0 {
 			return errors.Join(&RefusedError{name, fmt.Sprintf("has lost keys of the cluster (%s in %s), and no control plane that answers has all of them. "+

@@ -3,15 +3,15 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/access"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/kube/kubeconfig"
 	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/internal/pki"
@@ -19,45 +19,30 @@ import (
 )
 
 // Kubeconfig is the entry of a cluster in the operator's kubeconfig.
-type Kubeconfig struct {
-	Path    string // the default is that of kubectl
-	Context string // the default is the name of the cluster
-	Use     bool   // makes it the current context
-}
+type Kubeconfig = access.Kubeconfig
 
-func (k *Kubeconfig) defaults(cluster string) error {
-	if k.Context = cmp.Or(k.Context, cluster); k.Path != "" {
-		return nil
-	}
-	home, err := os.UserHomeDir()
-	k.Path = kubeconfig.Path(os.Getenv("KUBECONFIG"), home)
-	return err
+func (c *Cluster) access() *access.Cluster {
+	return &access.Cluster{Inventory: c.Inventory, Pool: c.Pool, Warn: c.warn}
 }
 
 // MergeKubeconfig adds the login of an administrator to a kubeconfig. It returns the entry with its defaults, and
 // whether the file has changed.
 func (c *Cluster) MergeKubeconfig(ctx context.Context, k Kubeconfig) (_ Kubeconfig, changed bool, err error) {
-	if err := k.defaults(c.Inventory.Cluster); err != nil {
-		return k, false, err
-	}
-	entry, err := c.Credentials(ctx, k.Path, k.Context)
-	if err == nil {
-		changed, err = kubeconfig.Merge(k.Path, entry, k.Use)
-	}
-	return k, changed, err
+	c.refresh()
+	return c.access().MergeKubeconfig(ctx, k)
 }
 
 // forget takes the cluster out of the operator's kubeconfig. A drill or a former site has the CA of the cluster that
 // serves, so an entry stays if its server is not at an address of these hosts, and still answers.
 func (c *Cluster) forget(ctx context.Context, kube Kubeconfig, ca []byte) error {
-	if err := kube.defaults(c.Inventory.Cluster); err != nil {
+	if err := kube.SetDefaults(c.Inventory.Cluster); err != nil {
 		return err
 	}
 	servers, _ := kubeconfig.Servers(kube.Path, ca) // Remove has the same error
 	var serving []string
 	for name, server := range servers {
 		address := strings.TrimPrefix(server, "https://")
-		if !c.hasAddress(address) && isServer(ctx, new(net.Dialer).DialContext, address, ca) {
+		if !c.hasAddress(address) && backups.IsServer(ctx, new(net.Dialer).DialContext, address, ca) {
 			serving = append(serving, name)
 		}
 	}
@@ -80,7 +65,7 @@ func (c *Cluster) hasAddress(server string) bool {
 
 // ownKubeconfig returns the operator's kubeconfig if its certificate is of the former CA.
 func (c *Cluster) ownKubeconfig(ctx context.Context, s State, own Kubeconfig) (string, error) {
-	if err := own.defaults(c.Inventory.Cluster); err != nil {
+	if err := own.SetDefaults(c.Inventory.Cluster); err != nil {
 		return "", err
 	}
 	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
@@ -88,7 +73,7 @@ func (c *Cluster) ownKubeconfig(ctx context.Context, s State, own Kubeconfig) (s
 		return "", err
 	}
 	cert, _, err := kubeconfig.Existing(own.Path, own.Context, ca)
-	if err != nil || cert == nil || pki.SignedBy(cert, ca, s.IssuerAfter(pki.New)) {
+	if err != nil || cert == nil || pki.SignedBy(cert, ca, s.issuerAfter(pki.New)) {
 		return "", err
 	}
 	return own.Path, nil
@@ -99,7 +84,7 @@ func (c *Cluster) forgetFormerCA(ctx context.Context, own Kubeconfig) {
 	var names []string
 	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
 	if err == nil {
-		err = own.defaults(c.Inventory.Cluster)
+		err = own.SetDefaults(c.Inventory.Cluster)
 	}
 	if err == nil {
 		names, err = kubeconfig.Trust(own.Path, ca)

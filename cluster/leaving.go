@@ -53,7 +53,7 @@ const joinFirst = "join another one first, or delete the cluster with `muster re
 // indispensable returns an error if no control plane or no member of etcd would be left.
 func indispensable(inv inventory.Inventory, gone []string, next string) error {
 	for _, role := range []inventory.Role{inventory.ControlPlane, inventory.Etcd} {
-		with := names(inv.WithRole(role))
+		with := inventory.Names(inv.WithRole(role))
 		left := slices.DeleteFunc(slices.Clone(with), func(name string) bool { return slices.Contains(gone, name) })
 		if len(with) == 0 {
 			with = gone // none of them has joined
@@ -71,7 +71,7 @@ var kindRemove = declareGoal("Remove", ungated,
 func (Remove) kind() goalKind { return kindRemove }
 
 func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := cmp.Or(s.requireRunning(c.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.Running(c.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	for _, name := range g.Hosts {
@@ -84,7 +84,7 @@ func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	rest := joined.without(g.Hosts)
-	err := errors.Join(s.requireRunning(rest.Inventory), s.revocable())
+	err := errors.Join(s.Running(rest.Inventory), s.revocable())
 	if g.Dead {
 		err = errors.Join(err, s.known(c.Inventory, g.Hosts))
 	} else {
@@ -178,7 +178,7 @@ func (Replace) kind() goalKind { return kindReplace }
 func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 	hosts := []string{g.Host}
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.Unreachable(g.Host), s.requireRunning(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
+	if err := cmp.Or(s.Unreachable(g.Host), s.Running(c.Inventory), s.revocable(), indispensable(joined.Inventory, hosts, initFirst)); err != nil {
 		return plan.Plan{}, err
 	}
 	if s.Facts[g.Host].Cluster != "" {
@@ -230,10 +230,10 @@ func (Maintain) losses(State, plan.Plan) []plan.Loss { return nil }
 func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	h, _ := c.Inventory.Host(g.Host)
 	by := c.without(union(s.outside(c.Inventory), []string{g.Host}))
-	if len(by.ControlPlanes()) == 0 || s.requireRunning(by.Inventory) != nil {
+	if len(by.Inventory.ControlPlanes()) == 0 || s.Running(by.Inventory) != nil {
 		by = c // its own API server is the only one
 	}
-	if err := cmp.Or(s.requireRunning(by.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.Running(by.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	if slices.Contains(s.outside(c.Inventory), g.Host) {
@@ -254,7 +254,7 @@ func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := s.Unreachable(g.Host); err != nil {
 		return p, err
 	}
-	if _, err := c.WhileOff(s, g.Host); err != nil {
+	if _, err := s.WhileOff(c.Inventory, g.Host); err != nil {
 		return p, err
 	}
 	p.Tasks = leave.BeginMaintenance(by.phases(s), h, g.Drain)

@@ -170,7 +170,7 @@ func (c *Cluster) withVolumes(ctx context.Context, s State, leaving ...string) S
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	all, err := kube.PinnedVolumes(c.reader(ctx, s), union(c.Names(), leaving)...)
+	all, err := kube.PinnedVolumes(c.reader(ctx, s), union(c.Inventory.Names(), leaving)...)
 	if err != nil {
 		c.warn("list the volumes: " + err.Error())
 		return s
@@ -181,5 +181,5 @@ func (c *Cluster) withVolumes(ctx context.Context, s State, leaving ...string) S
 
 // reader reads from the API servers of the control planes that have answered.
 func (c *Cluster) reader(ctx context.Context, s State) kube.Get {
-	return query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool)
+	return query.FromAny(ctx, c.Inventory, s.remaining(c.Inventory.ControlPlanes()), c.Pool)
 }

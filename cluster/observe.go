@@ -62,6 +62,8 @@ type State struct {
 
 	// Applied is nil unless another inventory was applied last.
 	Applied *Applied
+	// operator has the keys that Observe has chosen for Plan; nil within a workflow.
+	operator *operatorKeys
 	// unassessed is why Observe has not read the Impact of an upgrade, or nil.
 	unassessed error
 	// rotation is what a plan makes of CAs; nil keeps the state that they are in.
@@ -93,6 +95,8 @@ type hostPool interface {
 // logs in to all of them before it uploads muster-node to the first one. From then on
 // a control plane that runs signs certificates.
 func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
+	c.refresh()
+	c = c.leavingOut(c.LeaveOut)
 	s, err := c.observe(ctx, hosts...)
 	if err != nil {
 		return s, err
@@ -100,6 +104,7 @@ func (c *Cluster) Observe(ctx context.Context, hosts ...string) (State, error) {
 	if err := c.chooseBackupKey(s, !c.Options.DryRun); err != nil {
 		c.warn(fmt.Sprintf("the cluster gets no backups: %v: set backup.recipients in the inventory", err))
 	}
+	s.operator = &c.operator
 	return s, nil
 }
 
@@ -113,7 +118,7 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	if b := c.Pool.Bundle; b != nil {
 		read.Go(func() { bundled.Bundle, bundled.NoBundle = b.Etcd() }) // which unpacks the program
 	}
-	s, err := observeWithFirewalls(ctx, query.ReadOnly{Pool: c.Pool}, c.Inventory, c.LeaveOut, c.involved(hosts))
+	s, err := observeWithFirewalls(ctx, query.ReadOnly{Pool: c.Pool}, c.Inventory, c.LeaveOut, query.Involved(c.Inventory, hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
 	if err != nil {
@@ -131,18 +136,6 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	return s, nil
 }
 
-// involved adds the hosts that have to answer for the named ones to be planned.
-func (c *Cluster) involved(hosts []string) []string {
-	if len(hosts) == 0 {
-		return c.Names()
-	}
-	members := names(c.Inventory.WithRole(inventory.Etcd))
-	if !slices.ContainsFunc(hosts, func(name string) bool { return slices.Contains(members, name) }) {
-		members = nil
-	}
-	return union(union(hosts, members), c.ControlPlanes())
-}
-
 // observeWithFirewalls is observe, and asks all other hosts too if one is new in a cluster with ufw or
 // firewalld: their rules need its address. Those that do not answer get them with the next apply.
 func observeWithFirewalls(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {
@@ -151,13 +144,13 @@ func observeWithFirewalls(ctx context.Context, p hostPool, inv inventory.Invento
 	for _, f := range s.Facts {
 		joins, firewalls = joins || f.Cluster == "", firewalls || len(f.System.Firewalls) > 0
 	}
-	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.requireRunning(inv) != nil {
+	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.Running(inv) != nil {
 		return s, err
 	}
 	optional := func(h inventory.Host, err error) bool {
 		return !slices.Contains(hosts, h.Name) || leaveOut != nil && leaveOut(h, err)
 	}
-	s, err = observe(ctx, p, inv, optional, names(inv.Hosts))
+	s, err = observe(ctx, p, inv, optional, inv.Names())
 	maps.DeleteFunc(s.LeftOut, func(name string, _ error) bool { return !slices.Contains(hosts, name) })
 	return s, err
 }
@@ -197,13 +190,13 @@ func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hos
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	with := func(role inventory.Role) []string {
-		return slices.DeleteFunc(names(inv.WithRole(role)), func(name string) bool { return !slices.Contains(hosts, name) })
+		return slices.DeleteFunc(inventory.Names(inv.WithRole(role)), func(name string) bool { return !slices.Contains(hosts, name) })
 	}
 	control := with(inventory.ControlPlane)
 	var asked sync.WaitGroup
 	asked.Go(func() { s.Nodes, s.NoNodes = query.Nodes(ctx, inv, control, r) })
 	asked.Go(func() { s.APIServers = query.APIVersions(ctx, inv, control, r) })
-	asked.Go(func() { s.Revocations, s.NoRevocations = revocations(ctx, inv, control, r) })
+	asked.Go(func() { s.Revocations, s.NoRevocations = query.Revocations(ctx, inv, control, r) })
 	asked.Go(func() {
 		list, _ := Etcd{Runner: r, Hosts: with(inventory.Etcd)}.Members(ctx)
 		s.Members = list.Members
@@ -268,8 +261,8 @@ func (s State) Unreachable(hosts ...string) error {
 	return errors.Join(errs...)
 }
 
-// New reports whether one of the hosts belongs to no cluster yet.
-func (s State) New(hosts []string) bool {
+// hasNew reports whether one of the hosts belongs to no cluster yet.
+func (s State) hasNew(hosts []string) bool {
 	return slices.ContainsFunc(hosts, func(name string) bool {
 		f, ok := s.Facts[name]
 		return ok && f.Cluster == ""
@@ -287,25 +280,25 @@ func (c *Cluster) TryPorts(ctx context.Context, s State, hosts ...string) (State
 	if s.Blocked, err = c.Pool.Blocked(ctx, s.Tried, busy); err != nil {
 		return s, err
 	}
-	return c.TryPodAddresses(ctx, s, hosts...)
+	return c.tryPodAddresses(ctx, s, hosts...)
 }
 
 func (c *Cluster) ways(s State, hosts []string) []facts.Way {
-	return slices.DeleteFunc(preflight.Ways(c.Inventory, s.remaining(c.involved(hosts))), func(w facts.Way) bool {
+	return slices.DeleteFunc(preflight.Ways(c.Inventory, s.remaining(query.Involved(c.Inventory, hosts))), func(w facts.Way) bool {
 		return len(hosts) > 0 && !slices.Contains(hosts, w.From) && !slices.Contains(hosts, w.To)
 	})
 }
 
 // Findings judges the named hosts by preflight's checks. Errors of the checks in
 // ignore are warnings.
-func (c *Cluster) Findings(s State, hosts, ignore []string) []preflight.Finding {
+func (s State) Findings(inv inventory.Inventory, hosts, ignore []string) []preflight.Finding {
 	found := maps.Clone(s.Facts)
 	for _, w := range s.Blocked {
 		f := found[w.To]
 		f.Blocked = append(slices.Clip(f.Blocked), w)
 		found[w.To] = f
 	}
-	inv := s.encapsulated(c.Inventory)
+	inv = s.encapsulated(inv)
 	s.addPodWays(inv, found)
 	named := make(map[string]bool, len(hosts))
 	for _, name := range hosts {

@@ -5,12 +5,14 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote/ssh"
@@ -97,7 +99,7 @@ func TestObserve(t *testing.T) {
 			if (len(s.LeftOut) > 0) != (c.leftOut != "") || c.leftOut != "" && s.LeftOut[c.leftOut] == nil {
 				t.Errorf("left out: %v", s.LeftOut)
 			}
-			if unlisted := cluster.Unlisted(parsed(t), s.Nodes, s.Members); c.leftOut != "cp-1" && !slices.Equal(unlisted, []string{"w-9"}) {
+			if unlisted := query.Unlisted(parsed(t), s.Nodes, s.Members); c.leftOut != "cp-1" && !slices.Equal(unlisted, []string{"w-9"}) {
 				t.Errorf("hosts that are not in the inventory: %v", unlisted)
 			}
 		})
@@ -151,11 +153,11 @@ hosts:
 	}
 	c := &cluster.Cluster{Inventory: inv}
 	for _, test := range []struct{ hosts, want []string }{
-		{nil, c.Names()},
+		{nil, c.Inventory.Names()},
 		{[]string{"w-1"}, []string{"cp-1", "w-1"}},
 		{[]string{"db-2"}, []string{"cp-1", "db-1", "db-2", "db-3"}},
 	} {
-		if got := c.Involved(test.hosts...); !slices.Equal(got, test.want) {
+		if got := query.Involved(c.Inventory, test.hosts); !slices.Equal(got, test.want) {
 			t.Errorf("%v: got %v, want %v", test.hosts, got, test.want)
 		}
 		for _, w := range c.Ways(test.hosts...) {
@@ -164,4 +166,18 @@ hosts:
 			}
 		}
 	}
+}
+
+const file = `apiVersion: muster/v1
+cluster: demo
+kubernetes: 1.36.3
+api: {endpoint: "192.0.2.1:6443"}
+hosts:
+- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}
+- {name: w-1, address: 192.0.2.2, roles: [worker]}
+- {name: w-2, address: 192.0.2.3, roles: [worker]}
+`
+
+func ready(name string) string {
+	return fmt.Sprintf(`{"metadata": {"name": %q}, "status": {"nodeInfo": {"kubeletVersion": "v1.36.3"}, "conditions": [{"type": "Ready", "status": "True"}]}}`, name)
 }

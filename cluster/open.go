@@ -35,7 +35,7 @@ type Options struct {
 	Guest bool
 	// SSH has what this computer contributes to connections. Without Home it is that of the user, with the user's agent.
 	SSH ssh.Options
-	// AtOnce is that of pool.Pool.
+	// AtOnce is how many logins are in progress at a time; 0 means DefaultAtOnce.
 	AtOnce int
 	// Confirm returns nil to let a workflow continue; see Yes. If it is nil, only optional questions pass.
 	Confirm func(context.Context, Question) error
@@ -157,7 +157,7 @@ func (c *Cluster) use(b *bundle.Bundle, note string) {
 	old, o := cmp.Or(c.Pool, new(hostconn.Pool)), c.Options
 	c.Pool = &hostconn.Pool{
 		Inventory: c.Inventory, Bundle: b, Locked: !o.DryRun, Guest: o.Guest, SSH: o.SSH, AtOnce: o.AtOnce,
-		SilenceTimeout: old.SilenceTimeout, PeerTimeout: old.PeerTimeout,
+		SilenceTimeout: old.SilenceTimeout, PeerTimeout: old.PeerTimeout, Signer: old.Signer, Files: old.Files,
 	}
 	if b == nil {
 		c.Artifacts = nil
@@ -168,3 +168,6 @@ func (c *Cluster) use(b *bundle.Bundle, note string) {
 	c.note(note)
 	c.stopWatch = c.watchPool()
 }
+
+// DefaultAtOnce is the default of Options.AtOnce.
+const DefaultAtOnce = hostconn.DefaultAtOnce

@@ -51,7 +51,7 @@ func (g Converge) assessPolicies(ctx context.Context, c *Cluster, s State) State
 	if !s.policiesPending(c.Inventory) || len(g.Hosts) > 0 {
 		return s
 	}
-	if !slices.ContainsFunc(c.ControlPlanes(), func(name string) bool { return s.Facts[name].Served }) && !g.Restored {
+	if !slices.ContainsFunc(c.Inventory.ControlPlanes(), func(name string) bool { return s.Facts[name].Served }) && !g.Restored {
 		s.policies.begins = true // an install was interrupted before the API answered
 		return s
 	}

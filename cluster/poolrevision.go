@@ -21,7 +21,7 @@ func (g Converge) storesRevision(c *Cluster, s State) bool {
 	}
 	return len(g.Hosts) == 0 || slices.ContainsFunc(g.Hosts, func(name string) bool {
 		h, _ := c.Inventory.Host(name)
-		return h.Pool == "" && s.New([]string{name})
+		return h.Pool == "" && s.hasNew([]string{name})
 	})
 }
 

@@ -28,20 +28,17 @@ type PoolStatus = workerpool.Status
 // Members that cannot be read are left out, and so are those of paused pools, which may belong to another copy of the
 // cluster. Both then count as nodes that the inventory does not have.
 func (c *Cluster) LoadMembers(ctx context.Context) {
-	c.loadMembers(ctx, c.shell(), workerpool.Member.Settled)
+	c.loadMembers(ctx, query.Shell(c.Pool), workerpool.Member.Settled)
 }
-
-// shell returns a Runner that neither uploads muster-node nor locks a host.
-func (c *Cluster) shell() Runner { return struct{ Runner }{c.Pool} }
 
 func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(workerpool.Member) bool) {
 	if len(c.Inventory.Pools) == 0 {
 		return
 	}
-	c.Pool.LinkAll(ctx, c.ControlPlanes()) // see query.First
-	records, err := query.Pools(ctx, c.Inventory, c.ControlPlanes(), r)
+	c.Pool.LinkAll(ctx, c.Inventory.ControlPlanes()) // see query.First
+	records, err := query.Pools(ctx, c.Inventory, c.Inventory.ControlPlanes(), r)
 	if err != nil {
-		records, _ = query.CopiedPools(ctx, c.ControlPlanes(), c.shell()) // a new cluster has neither
+		records, _ = query.CopiedPools(ctx, c.Inventory.ControlPlanes(), query.Shell(c.Pool)) // a new cluster has neither
 	}
 	if records.Paused != "" {
 		records = workerpool.Records{}
@@ -65,10 +62,10 @@ func (c *Cluster) holdPools(ctx context.Context) {
 		c.LoadMembers(ctx)
 		return
 	}
-	c.Pool.LinkAll(ctx, c.ControlPlanes())
-	r := c.shell()
-	for _, name := range c.ControlPlanes() {
-		if _, err := query.CopiedPools(ctx, []string{name}, c.shell()); err == nil {
+	c.Pool.LinkAll(ctx, c.Inventory.ControlPlanes())
+	r := query.Shell(c.Pool)
+	for _, name := range c.Inventory.ControlPlanes() {
+		if _, err := query.CopiedPools(ctx, []string{name}, query.Shell(c.Pool)); err == nil {
 			_, _ = c.Pool.Host(ctx, name) // the workflow gets the same error
 			r = query.ReadOnly{Pool: c.Pool}
 		}
@@ -92,15 +89,16 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if err := o.validate(c.Inventory); err != nil {
 		return nil, err
 	}
-	c.Pool.LinkAll(ctx, c.ControlPlanes())
-	on, err := query.First(ctx, c.ControlPlanes(), func(ctx context.Context, name string) (string, error) {
-		_, err := query.Get(ctx, c.Inventory, []string{name}, c.shell(), "/readyz")
-		return name, errors.Join(err, checkMark(ctx, c.shell(), c.Inventory, name))
+	c.refresh()
+	c.Pool.LinkAll(ctx, c.Inventory.ControlPlanes())
+	on, err := query.First(ctx, c.Inventory.ControlPlanes(), func(ctx context.Context, name string) (string, error) {
+		_, err := query.Get(ctx, c.Inventory, []string{name}, query.Shell(c.Pool), "/readyz")
+		return name, errors.Join(err, query.CheckMark(ctx, query.Shell(c.Pool), c.Inventory, name))
 	})
 	if err != nil {
 		return nil, err
 	}
-	records, err := query.Pools(ctx, c.Inventory, []string{on}, c.shell())
+	records, err := query.Pools(ctx, c.Inventory, []string{on}, query.Shell(c.Pool))
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +114,7 @@ func (c *Cluster) Scale(ctx context.Context, o ScaleOptions) ([]PoolStatus, erro
 	if o.DryRun {
 		args = append(args, "--dry-run=server")
 	}
-	written, err := query.Kubectl(ctx, c.Inventory, c.shell(), on, args...)
+	written, err := query.Kubectl(ctx, c.Inventory, query.Shell(c.Pool), on, args...)
 	if err != nil {
 		return nil, fmt.Errorf("write the records of the pools: %w", err)
 	}
@@ -203,7 +201,7 @@ func (c *Cluster) leftByReset() string {
 	for _, p := range c.Inventory.Pools {
 		left = append(left, p.Pending...)
 		if p.Driver.Path != "" {
-			left = append(left, names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return h.Pool != p.Name }))...)
+			left = append(left, inventory.Names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return h.Pool != p.Name }))...)
 		}
 	}
 	if len(left) == 0 {

@@ -20,12 +20,12 @@ import (
 
 // members returns the members of etcd as they know each other. If none listed them, it
 // returns those that the hosts' facts show; a host that cannot be reached may have one.
-func (c *Cluster) members(s State) []etcd.Member {
+func (s State) members(inv inventory.Inventory) []etcd.Member {
 	if s.Members != nil {
 		return slices.Clone(s.Members)
 	}
 	var all []etcd.Member
-	for _, h := range c.Inventory.WithRole(inventory.Etcd) {
+	for _, h := range inv.WithRole(inventory.Etcd) {
 		if f := s.Facts[h.Name]; f.Member || f.Database || s.isLeftOut(h.Name) {
 			all = append(all, etcd.Member{ID: h.Name, Name: h.Name, ClientURLs: []string{h.Address.String()}, Healthy: f.Member})
 		}
@@ -38,7 +38,7 @@ func (c *Cluster) members(s State) []etcd.Member {
 // if some of these hosts cannot be reached and the others would make its members an even
 // number.
 func (c *Cluster) admitted(s State, hosts []string) error {
-	members := c.members(s)
+	members := s.members(c.Inventory)
 	for i, m := range members {
 		members[i].Healthy = m.Healthy || s.Facts[m.Name].Database // the run starts it
 	}
@@ -110,7 +110,7 @@ func memberOf(members []etcd.Member, host string) int {
 // losesQuorum returns an error if hosts cannot leave one after the other, in their
 // order. It has the sentence of package membership.
 func (c *Cluster) losesQuorum(s State, gone []leave.Host) error {
-	members := c.members(s)
+	members := s.members(c.Inventory)
 	for _, h := range gone {
 		i := memberOf(members, h.Name)
 		if i < 0 {
@@ -127,11 +127,11 @@ func (c *Cluster) losesQuorum(s State, gone []leave.Host) error {
 // WhileOff returns in one sentence what etcd tolerates while a host is off, or "" if
 // that has no member. The error refuses what would stop the API of a cluster that could
 // keep it.
-func (c *Cluster) WhileOff(s State, host string) (string, error) {
-	if err := c.lastServer(s, host); err != nil {
+func (s State) WhileOff(inv inventory.Inventory, host string) (string, error) {
+	if err := s.lastServer(inv, host); err != nil {
 		return "", err
 	}
-	members := c.members(s)
+	members := s.members(inv)
 	i := memberOf(members, host)
 	if i < 0 {
 		return "", nil
@@ -165,9 +165,10 @@ func (s State) maintained(host string) bool {
 
 // lastServer returns an error if a host has the only API server that works, and others
 // could work too.
-func (c *Cluster) lastServer(s State, host string) error {
-	servers := c.without(s.outside(c.Inventory)).Inventory.WithRole(inventory.ControlPlane)
-	others := slices.DeleteFunc(names(servers), func(name string) bool { return name == host })
+func (s State) lastServer(inv inventory.Inventory, host string) error {
+	outside := s.outside(inv)
+	servers := slices.DeleteFunc(inv.ControlPlanes(), func(name string) bool { return slices.Contains(outside, name) })
+	others := slices.DeleteFunc(slices.Clone(servers), func(name string) bool { return name == host })
 	if len(others) == 0 || len(others) == len(servers) || slices.ContainsFunc(others, func(name string) bool { return s.Facts[name].Serves && !s.maintained(name) }) {
 		return nil
 	}

@@ -22,7 +22,7 @@ func (g Recover) validate(inv inventory.Inventory) error {
 	if err := errors.Join(listed(inv, []string{g.Host})...); err != nil {
 		return err
 	}
-	members := names(inv.WithRole(inventory.Etcd))
+	members := inventory.Names(inv.WithRole(inventory.Etcd))
 	if !slices.Contains(members, g.Host) {
 		return &RefusedError{g.Host, "is not an etcd member: name the host whose data should be used, one of " + strings.Join(members, ", ")}
 	}
@@ -81,7 +81,7 @@ func (g Recover) Lost(c *Cluster, s State) []string {
 	if g.alone(s) {
 		return nil
 	}
-	lost := names(c.Inventory.WithRole(inventory.Etcd))
+	lost := inventory.Names(c.Inventory.WithRole(inventory.Etcd))
 	for _, m := range s.Members {
 		lost = union(lost, []string{m.Label()})
 	}

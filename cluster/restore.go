@@ -124,7 +124,7 @@ func (g Restore) Hosts(c *Cluster, s State) (server, member inventory.Host, err 
 				return h, nil
 			}
 		}
-		return inventory.Host{}, s.Unreachable(names(with)...)
+		return inventory.Host{}, s.Unreachable(inventory.Names(with)...)
 	}
 	if server, err = first(inventory.ControlPlane); err != nil || server.Has(inventory.Etcd) {
 		return server, server, err
@@ -193,7 +193,7 @@ func (g Restore) plan(c *Cluster, s State) (plan.Plan, error) {
 	}
 	p.Tasks = append(append(p.Tasks, begin), keys...)
 	p = p.Following(g.stop(c.Inventory, s, member.Name))
-	if findings := c.Findings(s.moved(c.Inventory), c.Names(), g.Ignore); preflight.Errors(findings) > 0 {
+	if findings := s.moved(c.Inventory).Findings(c.Inventory, c.Inventory.Names(), g.Ignore); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
 	return p, cmp.Or(Converge{}.keepsBackups(s.Applied), p.Check()) // or the other hosts could not join
@@ -254,10 +254,10 @@ func (g Restore) unstopped(c *Cluster, s State) error {
 		"add it, so that muster can stop it; an unreachable machine is left out"}
 }
 
-// WithoutAbsent returns the cluster without the control planes and members of etcd that
+// withoutAbsent returns the cluster without the control planes and members of etcd that
 // could not be reached. They have the state from before a restore, and are no part of the
 // restored cluster.
-func (c *Cluster) WithoutAbsent(s State) (*Cluster, []string) {
+func (c *Cluster) withoutAbsent(s State) (*Cluster, []string) {
 	var absent []string
 	for _, h := range c.Inventory.Hosts {
 		if serves(h) && s.isLeftOut(h.Name) {
@@ -356,8 +356,8 @@ func (g Restore) blob(name string) step.Blob {
 	return step.Blob{}
 }
 
-// RestoredFiles returns a pool.Pool.Files that opens the files of a backup.
-func RestoredFiles(a *backup.Archive) func(sum string) (io.Reader, bool) {
+// restoredFiles returns a pool.Pool.Files that opens the files of a backup.
+func restoredFiles(a *backup.Archive) func(sum string) (io.Reader, bool) {
 	return func(sum string) (io.Reader, bool) {
 		for _, f := range a.Manifest.Files {
 			if f.SHA256 == sum {

@@ -202,7 +202,7 @@ func TestHostsThatWereAbsentAreNoPartOfARestoredCluster(t *testing.T) {
 	s := newSim(t, stacked(3, 1)...)
 	s.dies("cp-1", "w-1")
 	rest, absent := s.WithoutAbsent(s.State)
-	if got := rest.Names(); fmt.Sprint(absent, got) != "[cp-1] [cp-2 cp-3 w-1]" {
+	if got := rest.Inventory.Names(); fmt.Sprint(absent, got) != "[cp-1] [cp-2 cp-3 w-1]" {
 		t.Errorf("without %v: %v", absent, got)
 	}
 }

@@ -3,28 +3,19 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/daemon/etcd"
-	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/leave"
 )
-
-// revocations returns the machines that have left the cluster, and the people, whose certificates
-// are refused, from the first of the named control planes that answers.
-func revocations(ctx context.Context, inv inventory.Inventory, control []string, r Runner) ([]pki.Revocation, error) {
-	return addons.ListRevocations("", query.FromAny(ctx, inv, control, r))
-}
 
 // revocable returns an error if it is not known whose certificates are refused: a new
 // list would accept those again.
@@ -39,7 +30,7 @@ func (s State) revocable() error {
 func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 	nodes := slices.AppendSeq(slices.Clone(joining), maps.Keys(s.Nodes))
 	if s.Nodes == nil {
-		nodes = names(c.Hosts)
+		nodes = inventory.Names(c.Hosts)
 	}
 	c.Departures = s.Revocations
 	c.Revoked = pki.Refused(s.Revocations, nodes, s.Time)
@@ -68,7 +59,7 @@ func (s State) revoked(c phases.Cluster, joining []string) phases.Cluster {
 // etcd does not list them.
 func (s State) memberNames(inv inventory.Inventory) []string {
 	if s.Members == nil {
-		return names(inv.WithRole(inventory.Etcd))
+		return inventory.Names(inv.WithRole(inventory.Etcd))
 	}
 	var all []string
 	for _, m := range s.Members {

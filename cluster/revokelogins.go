@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/access"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/controlplane"
@@ -59,7 +60,7 @@ func (Revoke) losses(State, plan.Plan) []plan.Loss { return nil }
 
 // plan writes the cluster's list first, from which each later run renders the same authorization.
 func (g Revoke) plan(c *Cluster, s State) (plan.Plan, error) {
-	if err := cmp.Or(s.requireRunning(c.Inventory), s.revocable()); err != nil {
+	if err := cmp.Or(s.Running(c.Inventory), s.revocable()); err != nil {
 		return plan.Plan{}, err
 	}
 	added := g.revocations(s.Time)
@@ -86,16 +87,16 @@ func (g Revoke) plan(c *Cluster, s State) (plan.Plan, error) {
 // Revoke revokes certificates of people. A name is a user, or the ID of one of Logins. It asks a question if no
 // such certificate is known, because a mistyped name would leave the real one valid.
 func (c *Cluster) Revoke(ctx context.Context, names []string) (Result, error) {
-	c.start(ctx, Absent)
-	s, err := c.observe(ctx, c.ControlPlanes()...)
+	c = c.start(ctx, Absent)
+	s, err := c.observe(ctx, c.Inventory.ControlPlanes()...)
 	if err == nil {
-		err = s.requireRunning(c.Inventory)
+		err = s.Running(c.Inventory)
 	}
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
 	c.warnLeftOut(s)
-	known, err := c.Logins(ctx)
+	known, err := c.access().Logins(ctx)
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
@@ -118,17 +119,17 @@ func (c *Cluster) Revoke(ctx context.Context, names []string) (Result, error) {
 }
 
 // resolveLogins returns the goal for some names, a description of it, and whether a name has no known certificate.
-func resolveLogins(names []string, known []Login) (g Revoke, description string, doubtful bool) {
+func resolveLogins(names []string, known []access.Login) (g Revoke, description string, doubtful bool) {
 	var lines []string
 	for _, name := range names {
-		if i := slices.IndexFunc(known, func(l Login) bool { return l.ID == name || l.Fingerprint == name }); i >= 0 {
+		if i := slices.IndexFunc(known, func(l access.Login) bool { return l.ID == name || l.Fingerprint == name }); i >= 0 {
 			g.Logins = append(g.Logins, known[i].Login)
 			lines = append(lines, fmt.Sprintf("This revokes the certificate %s of %s.", known[i].ID, known[i].User))
 			continue
 		}
 		g.Users = append(g.Users, name)
 		lines = append(lines, fmt.Sprintf("This revokes all certificates that the user %s has now.", name))
-		if !slices.ContainsFunc(known, func(l Login) bool { return l.User == name }) {
+		if !slices.ContainsFunc(known, func(l access.Login) bool { return l.User == name }) {
 			lines = append(lines, "None is known: compare the name with `muster certs logins`.")
 			doubtful = true
 		}

@@ -49,14 +49,14 @@ func (g Converge) loseRoles(c *Cluster, s State, hosts []string) ([]plan.Task, S
 	}
 	rest := c.without(union(s.outside(c.Inventory), losing))
 	serves := func(name string) bool { return s.Facts[name].Serves && s.Facts[name].Signs }
-	if !slices.ContainsFunc(rest.ControlPlanes(), serves) {
+	if !slices.ContainsFunc(rest.Inventory.ControlPlanes(), serves) {
 		return nil, s, &RefusedError{strings.Join(losing, ", "), "cannot lose a role while no other control plane serves: " +
 			"if there is none, first run `muster apply` with an inventory that only adds one"}
 	}
 	if err := c.keepsMembers(s, rest, losing, hosts); err != nil {
 		return nil, s, err
 	}
-	if err := cmp.Or(s.own(c.Inventory, rest.ControlPlanes()), s.revocable()); err != nil {
+	if err := cmp.Or(s.own(c.Inventory, rest.Inventory.ControlPlanes()), s.revocable()); err != nil {
 		return nil, s, err
 	}
 	gone := c.leaving(s, losing, false)
@@ -82,11 +82,11 @@ func (c *Cluster) keepsMembers(s State, rest *Cluster, losing, hosts []string) e
 	if !slices.ContainsFunc(with, works) {
 		next := "first run `muster apply` with an inventory that only adds one"
 		if len(with) > 0 {
-			next = fmt.Sprintf("first run `muster apply %s`", strings.Join(names(with), " "))
+			next = fmt.Sprintf("first run `muster apply %s`", strings.Join(inventory.Names(with), " "))
 		}
 		return &RefusedError{strings.Join(losing, ", "), "cannot lose a role while no other member of etcd works: " + next}
 	}
-	for _, h := range c.withoutMember(c.members(s), hosts) {
+	for _, h := range c.withoutMember(s.members(c.Inventory), hosts) {
 		if s.isLeftOut(h.Name) {
 			return &RefusedError{strings.Join(losing, ", "), fmt.Sprintf("cannot lose a role while the future etcd member %s is unreachable", h.Name)}
 		}

@@ -64,10 +64,10 @@ func (g Rolling) validate(inv inventory.Inventory) error {
 	return errors.Join(errs...)
 }
 
-// AssessDrains returns the state with the workloads that a drain interrupts.
-func (c *Cluster) AssessDrains(ctx context.Context, s State) (State, error) {
+// assessDrains returns the state with the workloads that a drain interrupts.
+func (c *Cluster) assessDrains(ctx context.Context, s State) (State, error) {
 	var err error
-	s.Impact.Workloads, err = upgrade.ReadWorkloads(query.FromAny(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool))
+	s.Impact.Workloads, err = upgrade.ReadWorkloads(query.FromAny(ctx, c.Inventory, s.remaining(c.Inventory.ControlPlanes()), c.Pool))
 	return s, err
 }
 
@@ -81,7 +81,7 @@ func (Rolling) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 	joined := c.without(s.outside(c.Inventory))
-	if err := cmp.Or(s.requireRunning(joined.Inventory), c.admitted(s, nil)); err != nil {
+	if err := cmp.Or(s.Running(joined.Inventory), c.admitted(s, nil)); err != nil {
 		return plan.Plan{}, err
 	}
 	hosts, err := g.hosts(c, s)
@@ -92,9 +92,9 @@ func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 		Run: g.Run, Command: g.Command, Reboot: g.Reboot != RebootNever, IfRequired: g.Reboot == RebootIfRequired,
 		Harmless: g.NoDrain, Drain: g.Drain, Unsettled: s.Impact.Workloads.Unsettled(),
 	}
-	returned := s.returned(names(hosts))
+	returned := s.returned(inventory.Names(hosts))
 	for _, h := range hosts {
-		if _, err := c.WhileOff(returned, h.Name); err != nil && (r.Reboot || !r.Harmless) {
+		if _, err := returned.WhileOff(c.Inventory, h.Name); err != nil && (r.Reboot || !r.Harmless) {
 			return plan.Plan{}, err
 		}
 		if !g.NoDrain && h.IsNode() && returned.replaceable(c.Inventory, h.Name) {

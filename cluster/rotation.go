@@ -137,7 +137,7 @@ func (RotateCA) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g RotateCA) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	if err := s.requireRunning(c.Inventory); err != nil {
+	if err := s.Running(c.Inventory); err != nil {
 		return p, err
 	}
 	if g.Step == TrustBoth {
@@ -153,7 +153,7 @@ func (g RotateCA) plan(c *Cluster, s State) (plan.Plan, error) {
 	rotation := g.rotation(s)
 	s.rotation = &rotation
 	outside := s.outside(c.Inventory)
-	hosts := slices.DeleteFunc(c.Names(), func(name string) bool { return slices.Contains(outside, name) })
+	hosts := slices.DeleteFunc(c.Inventory.Names(), func(name string) bool { return slices.Contains(outside, name) })
 	return Converge{Hosts: hosts, Ignore: g.Ignore}.plan(c, s)
 }
 
@@ -224,7 +224,7 @@ func (g RotateCA) reached(c *Cluster, s State) error {
 			reason = "does not answer, and this step would lock it out: it may have certificates of the CA that is dropped"
 		}
 		next := "start it, or remove it with `muster remove --dead`, and run the same command again"
-		if slices.ContainsFunc(absent, func(name string) bool { return slices.Contains(c.ControlPlanes(), name) }) {
+		if slices.ContainsFunc(absent, func(name string) bool { return slices.Contains(c.Inventory.ControlPlanes(), name) }) {
 			next = "start it and run the same command again, or remove it with `muster remove --dead`, which prints how to replace the keys that it knows"
 		}
 		return errors.Join(&RefusedError{strings.Join(absent, ", "), reason + ": " + next}, s.Unreachable(absent...))
@@ -271,9 +271,9 @@ func (s State) currentRotation() phases.Rotation {
 	return phases.CurrentRotation(s.Facts)
 }
 
-// IssuerAfter returns the ID of the cluster's own CA of a generation; empty if there is no
+// issuerAfter returns the ID of the cluster's own CA of a generation; empty if there is no
 // rotation.
-func (s State) IssuerAfter(to pki.Generation) string {
+func (s State) issuerAfter(to pki.Generation) string {
 	for _, f := range slices.Collect(maps.Values(s.Facts)) {
 		if id := f.Rotation[pki.Kubernetes].IDs[to]; id != "" {
 			return id

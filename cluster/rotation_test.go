@@ -74,11 +74,11 @@ func TestRotationFromEachStage(t *testing.T) {
 func TestRotationBeforeReloads(t *testing.T) {
 	f := newFleet(t, 1, "cp-1 control-plane,etcd", "cp-2 control-plane", "w-1 worker")
 	f.readsOnce, f.APIServers = true, map[string]cluster.APIVersion{}
-	for _, name := range f.ControlPlanes() {
+	for _, name := range f.Inventory.ControlPlanes() {
 		f.APIServers[name] = cluster.APIVersion{Version: f.Inventory.Kubernetes, Emulated: "1.35"}
 	}
 	before, want := f.cas(), f.starts()
-	for _, name := range f.ControlPlanes() {
+	for _, name := range f.Inventory.ControlPlanes() {
 		want[name+" "+templates.APIServerService]++
 	}
 	for _, to := range []pki.Generation{pki.New, pki.Former, pki.New} {
@@ -142,7 +142,7 @@ func rotating(t *testing.T, since time.Time, trusted []pki.Generation, signs pki
 	t.Helper()
 	s := newSim(t, stacked(3, 2)...)
 	s.Time = time.Now()
-	for _, name := range s.ControlPlanes() {
+	for _, name := range s.Inventory.ControlPlanes() {
 		f := s.Facts[name]
 		f.Rotation = map[pki.CA]pki.Replacement{}
 		for _, ca := range pki.Shared() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/phases"
 )
@@ -22,7 +23,7 @@ type RotationStatus struct {
 
 // RotationOf returns how far a replacement of the CAs is, by the certificates of all hosts;
 // nil if they have one CA of each kind.
-func RotationOf(all []HostCertificates) *RotationStatus {
+func RotationOf(all []inspect.HostCertificates) *RotationStatus {
 	latest, replaced := newestCAs(all)
 	if !replaced {
 		return nil
@@ -51,7 +52,7 @@ func RotationOf(all []HostCertificates) *RotationStatus {
 }
 
 // newestCAs returns the key of the newest CA by name, and whether there are two of one name.
-func newestCAs(all []HostCertificates) (latest map[string]string, replaced bool) {
+func newestCAs(all []inspect.HostCertificates) (latest map[string]string, replaced bool) {
 	newest := make(map[string]renewal.Certificate)
 	latest = make(map[string]string)
 	for _, h := range all {

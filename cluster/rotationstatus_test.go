@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/inspect"
 )
 
 // What `muster certs status` shows follows from the certificates of all hosts: one letter for
@@ -17,8 +18,8 @@ import (
 func TestRotationOf(t *testing.T) {
 	const server, leaf = "/etc/kubernetes/pki/apiserver.crt", "/etc/kubernetes/pki/proxier.crt"
 	created := map[rune]time.Time{'f': time.Unix(1, 0), 'n': time.Unix(2, 0)}
-	host := func(name, trusts, signed, presents string) cluster.HostCertificates {
-		h := cluster.HostCertificates{Host: name}
+	host := func(name, trusts, signed, presents string) inspect.HostCertificates {
+		h := inspect.HostCertificates{Host: name}
 		for _, ca := range trusts {
 			h.Certificates = append(h.Certificates, renewal.Certificate{CA: "kubernetes", Key: string(ca), From: created[ca]})
 		}
@@ -30,7 +31,7 @@ func TestRotationOf(t *testing.T) {
 		return h
 	}
 	for _, test := range []struct {
-		one, two cluster.HostCertificates
+		one, two inspect.HostCertificates
 		want     string
 	}{
 		{host("cp-1", "f", "f", "f"), host("w-1", "f", "f", ""), "<nil>"},
@@ -42,20 +43,10 @@ func TestRotationOf(t *testing.T) {
 		{host("cp-1", "fn", "n", "n"), host("w-1", "fn", "n", ""), "Step 3 of 4, switch, is complete: run `muster certs rotate-ca --until drop`"},
 		{host("cp-1", "n", "n", "n"), host("w-1", "fn", "n", ""), "Step 4 of 4, drop, is not complete on w-1"},
 		{host("cp-1", "n", "n", "n"), host("w-1", "n", "n", ""), "<nil>"},
-		{host("cp-1", "fn", "f", "f"), cluster.HostCertificates{Host: "w-1", Problem: "no answer"}, "Step 1 of 4, trust, is complete"},
+		{host("cp-1", "fn", "f", "f"), inspect.HostCertificates{Host: "w-1", Problem: "no answer"}, "Step 1 of 4, trust, is complete"},
 	} {
-		if got := fmt.Sprint(cluster.RotationOf([]cluster.HostCertificates{test.one, test.two})); !strings.Contains(got, test.want) {
+		if got := fmt.Sprint(cluster.RotationOf([]inspect.HostCertificates{test.one, test.two})); !strings.Contains(got, test.want) {
 			t.Errorf("got %s, want %s", got, test.want)
 		}
-	}
-}
-
-func TestCertificateUsers(t *testing.T) {
-	lines := `"user":{"username":"alice","groups":["dev","system:authenticated"],"extra":{"authentication.kubernetes.io/credential-id":["X509SHA256=0a"
-"user":{"username":"system:node:w-1","groups":["system:nodes"],"extra":{"authentication.kubernetes.io/credential-id":["X509SHA256=0a"
-"user":{"username":"muster:super-admin","groups":["system:masters"],"extra":{"authentication.kubernetes.io/credential-id":["X509SHA256=0a"
-`
-	if got := cluster.People(lines); len(got) != 1 || fmt.Sprintf("%s %s %s", got[0].User, got[0].Groups, got[0].Fingerprint) != "alice [dev] 0a" {
-		t.Errorf("got %+v", got)
 	}
 }

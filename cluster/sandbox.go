@@ -35,5 +35,5 @@ func trySandboxes(ctx context.Context, r Runner, all map[string]facts.Facts, hos
 
 // withoutCluster returns those of the hosts that have answered and belong to no cluster.
 func (s State) withoutCluster(hosts []string) []string {
-	return slices.DeleteFunc(slices.Clone(hosts), func(name string) bool { return !s.New([]string{name}) })
+	return slices.DeleteFunc(slices.Clone(hosts), func(name string) bool { return !s.hasNew([]string{name}) })
 }

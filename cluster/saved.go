@@ -24,16 +24,20 @@ type Forecast struct {
 	Obstacle error
 	// Question is what Apply would ask first, or nil.
 	Question *Question
+	// Notes describe what the plan destroys, and what the inventory takes away from the one that was applied last.
+	Notes []Event
+
+	origin saved.Origin
 }
 
-// Forecast returns which steps for a goal would change something. It changes nothing.
-func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, error) {
-	f := Forecast{State: s}
+// forecast returns which steps for a goal would change something. It changes nothing.
+func (c *Cluster) forecast(ctx context.Context, s State, g Converge) (Forecast, error) {
+	f := Forecast{State: s, origin: c.origin(g)}
 	f.Plan, f.Obstacle = c.Plan(s, g)
 	if len(f.Plan.Tasks) == 0 && f.Obstacle != nil {
 		return f, f.Obstacle
 	}
-	if c.UpgradesEtcd(s, g) {
+	if c.upgradesEtcd(s, g) {
 		first, err := c.Plan(s, UpgradeEtcd{})
 		if err != nil {
 			return f, err
@@ -41,8 +45,9 @@ func (c *Cluster) Forecast(ctx context.Context, s State, g Converge) (Forecast, 
 		f.Plan = f.Plan.Following(first.Tasks)
 	}
 	f.Question = c.changeQuestion(Result{Before: s, Plan: f.Plan}, change{Converge: g})
+	f.Notes = c.lossNotes(s, f.Plan)
 	var err error
-	f.Report, err = c.Preview(ctx, f.Plan)
+	f.Report, err = c.preview(ctx, f.Plan)
 	f.Obstacle = cmp.Or(f.Obstacle, firstRefusal(f.Report))
 	return f, err
 }
@@ -59,8 +64,8 @@ func firstRefusal(r plan.Report) error {
 	return nil
 }
 
-// Origin returns what a plan for a goal is made from. It connects to no host.
-func (c *Cluster) Origin(g Converge) saved.Origin {
+// origin returns what a plan for a goal is made from. It connects to no host.
+func (c *Cluster) origin(g Converge) saved.Origin {
 	o := saved.Origin{
 		Cluster: c.Inventory.Cluster, Version: version.Version, Bundle: c.Pool.Bundle.Version(),
 		Inventory: c.sourceSum(), Hosts: append([]string{}, g.Hosts...), Flags: []string{"--timeout=" + g.Drain.Timeout.String()},
@@ -83,37 +88,37 @@ func (c *Cluster) Origin(g Converge) saved.Origin {
 	return o
 }
 
-// Save returns the description of a forecast for a file.
-func (c *Cluster) Save(f Forecast, g Converge) (saved.Plan, error) {
+// Saved returns the description of the forecast for a file; see ApplyOptions.Saved.
+func (f Forecast) Saved() (saved.Plan, error) {
 	machines := make(map[string]string)
 	for name, facts := range f.State.Facts {
 		machines[name] = facts.Machine
 	}
-	return saved.New(c.Origin(g), machines, f.Report)
+	return saved.New(f.origin, machines, f.Report)
 }
 
-// Verify returns a *StaleError unless the plan for a state and a goal would change exactly what a saved one has. The
+// verifySaved returns a *StaleError unless the plan for a state and a goal would change exactly what a saved one has. The
 // result stays true for as long as the pool has the locks of the hosts. With begun, steps may be done already.
-func (c *Cluster) Verify(ctx context.Context, then saved.Plan, s State, g Converge, begun bool) error {
-	f, err := c.Forecast(ctx, s, g)
+func (c *Cluster) verifySaved(ctx context.Context, then saved.Plan, s State, g Converge, begun bool) error {
+	f, err := c.forecast(ctx, s, g)
 	if err != nil {
 		return err
 	}
-	now, err := c.Save(f, g)
+	now, err := f.Saved()
 	if err != nil {
 		return err
 	}
 	if begun {
 		then = then.Rest(now)
 	}
-	return Stale(then.Compare(now))
+	return stale(then.Compare(now))
 }
 
 // StaleError has what has changed since a plan was saved.
 type StaleError struct{ Changes []saved.Change }
 
-// Stale returns a *StaleError, or nil without changes.
-func Stale(changes []saved.Change) error {
+// stale returns a *StaleError, or nil without changes.
+func stale(changes []saved.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// AnnounceSize returns why services restart if the cluster has the settings for another number of hosts than it
+// announceSize returns why services restart if the cluster has the settings for another number of hosts than it
 // needs, or "" if it has not.
-func (c *Cluster) AnnounceSize(s State, g Goal) string {
+func (c *Cluster) announceSize(s State, g Goal) string {
 	if g, is := g.(varying); is {
 		return g.announceSize(c, s)
 	}
@@ -51,8 +51,8 @@ func (g Converge) announceSize(c *Cluster, s State) string {
 	return ""
 }
 
-// AddsEvents reports whether running control planes get an etcd for Events, whose port a firewall may not have open yet.
-func (c *Cluster) AddsEvents(s State) bool {
+// addsEvents reports whether running control planes get an etcd for Events, whose port a firewall may not have open yet.
+func (c *Cluster) addsEvents(s State) bool {
 	return c.Inventory.OwnEvents() && slices.ContainsFunc(c.Inventory.WithRole(inventory.ControlPlane), func(h inventory.Host) bool {
 		return s.Facts[h.Name].Served && !slices.Contains(s.Facts[h.Name].Installed, templates.EventsService)
 	})

@@ -3,14 +3,19 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/muster-project/muster/internal/backupcopy/standby"
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/leave"
@@ -48,7 +53,7 @@ func (Standby) losses(State, plan.Plan) []plan.Loss { return nil }
 
 func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 	p := plan.Plan{Cluster: c.Inventory.Cluster}
-	for _, name := range c.Names() {
+	for _, name := range c.Inventory.Names() {
 		if s.Facts[name].Cluster != "" {
 			return p, &RefusedError{name, fmt.Sprintf("is part of cluster %s, which runs at this site: `muster reset` deletes it here", c.Inventory.Cluster)}
 		}
@@ -62,7 +67,7 @@ func (g Standby) plan(c *Cluster, s State) (plan.Plan, error) {
 		return p, err
 	}
 	p.Tasks = append(tasks, fetch...)
-	if findings := c.Findings(s, c.Names(), g.Ignore); preflight.Errors(findings) > 0 {
+	if findings := s.Findings(c.Inventory, c.Inventory.Names(), g.Ignore); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
 	return p, p.Check()
@@ -94,11 +99,11 @@ func (s State) refuseStandby(inv inventory.Inventory) error {
 		inv.Cluster, inv.Standby.Primary)
 }
 
-// Continues reports whether a restored cluster runs on the hosts already, or has run. It returns
+// continues reports whether a restored cluster runs on the hosts already, or has run. It returns
 // an error if StandDown has stopped the cluster there, so that another site has its newer data.
-func (c *Cluster) Continues(s State) (bool, error) {
+func (c *Cluster) continues(s State) (bool, error) {
 	var stopped error
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		f := s.Facts[name]
 		switch {
 		case f.Cluster != c.Inventory.Cluster:
@@ -114,20 +119,20 @@ func (c *Cluster) Continues(s State) (bool, error) {
 
 // FormerNodes returns the nodes of the first site that a failover has yet to remove. They leave before any
 // host of this site gets a kubelet: afterwards, a node that the inventory lacks is one of this site.
-func (c *Cluster) FormerNodes(s State) []string {
+func (s State) FormerNodes(inv inventory.Inventory) []string {
 	for _, f := range s.Facts {
 		if slices.Contains(f.Installed, templates.KubeletService) {
 			return nil
 		}
 	}
-	return query.Unlisted(c.Inventory, s.Nodes, s.Members)
+	return query.Unlisted(inv, s.Nodes, s.Members)
 }
 
 // refuseStoppedSite returns an error if StandDown has stopped all control planes that answer: another site
 // may continue the cluster. A restore stops them, too, but not their kubelets.
 func (g Converge) refuseStoppedSite(c *Cluster, s State) error {
 	stopped := false
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		f := s.Facts[name]
 		if f.Cluster == c.Inventory.Cluster && (!f.Disabled || f.KubeletRuns) {
 			return nil
@@ -141,9 +146,9 @@ func (g Converge) refuseStoppedSite(c *Cluster, s State) error {
 		"if it runs at another site, use that site's inventory, and delete this copy with `muster reset`; if it runs nowhere, `muster apply --start-stopped` starts it here"}
 }
 
-// CanContinue returns an error unless the hosts of the inventory can continue the cluster
+// canContinue returns an error unless the hosts of the inventory can continue the cluster
 // of the first site's inventory.
-func (c *Cluster) CanContinue(first inventory.Inventory) error {
+func (c *Cluster) canContinue(first inventory.Inventory) error {
 	if c.Inventory.Cluster != first.Cluster || c.Inventory.Kubernetes != first.Kubernetes {
 		return fmt.Errorf("the first site has cluster %s with Kubernetes %s, and the inventory of the second one has %s with %s: write the same ones",
 			first.Cluster, first.Kubernetes, c.Inventory.Cluster, c.Inventory.Kubernetes)
@@ -152,7 +157,7 @@ func (c *Cluster) CanContinue(first inventory.Inventory) error {
 		return err
 	}
 	// A load balancer has addresses of its site, and the second one may do without.
-	lost := slices.DeleteFunc(LostAddons(first, c.Inventory), func(name string) bool {
+	lost := slices.DeleteFunc(lostAddons(first, c.Inventory), func(name string) bool {
 		known, _ := catalogue.Find(name)
 		return known.Entry != ""
 	})
@@ -225,4 +230,47 @@ func (g StandDown) plan(c *Cluster, s State) (plan.Plan, error) {
 		}
 	}
 	return p, nil
+}
+
+// CheckStandby returns which hosts of a second site lack programs or images of the bundle, one
+// sentence each. It changes nothing on them.
+func (c *Cluster) CheckStandby(ctx context.Context) []string {
+	c, done := c.asGuest()
+	defer done()
+	tasks, err := c.stage(State{Time: time.Now()})
+	if err != nil {
+		return []string{err.Error()}
+	}
+	found := make([]string, len(tasks))
+	var asked sync.WaitGroup
+	for i, t := range tasks {
+		asked.Go(func() {
+			if problem := c.missing(ctx, t); problem != "" {
+				found[i] = t.Host + ": " + problem
+			}
+		})
+	}
+	asked.Wait()
+	return slices.DeleteFunc(found, func(s string) bool { return s == "" })
+}
+
+func (c *Cluster) missing(ctx context.Context, t plan.Task) string {
+	missing := 0
+	agent, err := c.Pool.Host(ctx, t.Host)
+	if err == nil {
+		err = agent.Apply(ctx, t.Steps, true, func(e step.Event) {
+			if e.State != step.Unchanged {
+				missing++
+			}
+		})
+	}
+	switch {
+	case errors.Is(err, hostconn.ErrOtherRelease), errors.Is(err, hostconn.ErrNotInstalled):
+		return "its programs are those of another version, or were never uploaded: run `muster standby setup`"
+	case err != nil:
+		return err.Error()
+	case missing > 0:
+		return fmt.Sprintf("%d programs and images of the bundle are not there: run `muster standby setup`", missing)
+	}
+	return ""
 }

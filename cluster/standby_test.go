@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/backupcopy/standby"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
@@ -192,7 +193,7 @@ func TestTheFirstSiteStopsOnlyWithALastBackup(t *testing.T) {
 	} {
 		s := newSim(t, stacked(3, 1)...)
 		s.Members = nil
-		for _, name := range s.ControlPlanes() {
+		for _, name := range s.Inventory.ControlPlanes() {
 			s.changeFacts(name, test.change)
 		}
 		_, err := s.Plan(s.State, cluster.StandDown{Servers: true})
@@ -204,23 +205,23 @@ func TestTheFirstSiteStopsOnlyWithALastBackup(t *testing.T) {
 
 // The first site stops only if its last backup can be fetched, whichever control plane has it.
 func TestWhatKeepsTheLastBackupFromArriving(t *testing.T) {
-	good := func() cluster.Copies {
-		return cluster.Copies{Host: "b-1", Report: standby.Report{FreeBytes: 2 * standby.Reserve, LastRun: &standby.Run{Sources: []standby.Answer{{Name: "cp-1"}, {Name: "cp-2"}}}}}
+	good := func() backups.Copies {
+		return backups.Copies{Host: "b-1", Report: standby.Report{FreeBytes: 2 * standby.Reserve, LastRun: &standby.Run{Sources: []standby.Answer{{Name: "cp-1"}, {Name: "cp-2"}}}}}
 	}
-	for want, change := range map[string]func(*cluster.Copies){
-		"":                                    func(*cluster.Copies) {},
-		"b-1: cp-2: the host key has changed": func(c *cluster.Copies) { c.LastRun.Sources[1].Problem = "the host key has changed" },
-		"b-1: cp-2: it is new, and no backups are fetched from it": func(c *cluster.Copies) { c.LastRun.Sources = c.LastRun.Sources[:1] },
-		"b-1: 1000 MB are free": func(c *cluster.Copies) { c.FreeBytes = 1e9 },
-		"b-1: fetch the newest backup: Unit muster-standby.service n": func(c *cluster.Copies) { c.Problem = "fetch the newest backup: Unit muster-standby.service not found" },
+	for want, change := range map[string]func(*backups.Copies){
+		"":                                    func(*backups.Copies) {},
+		"b-1: cp-2: the host key has changed": func(c *backups.Copies) { c.LastRun.Sources[1].Problem = "the host key has changed" },
+		"b-1: cp-2: it is new, and no backups are fetched from it": func(c *backups.Copies) { c.LastRun.Sources = c.LastRun.Sources[:1] },
+		"b-1: 1000 MB are free": func(c *backups.Copies) { c.FreeBytes = 1e9 },
+		"b-1: fetch the newest backup: Unit muster-standby.service n": func(c *backups.Copies) { c.Problem = "fetch the newest backup: Unit muster-standby.service not found" },
 	} {
 		c := good()
 		change(&c)
-		err := cluster.CanFetch([]cluster.Copies{c}, []string{"cp-1", "cp-2"})
+		err := backups.CanFetch([]backups.Copies{c}, []string{"cp-1", "cp-2"})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v, want %q", err, want)
 		}
-		if err := cluster.CanFetch([]cluster.Copies{c, good()}, []string{"cp-1", "cp-2"}); err != nil {
+		if err := backups.CanFetch([]backups.Copies{c, good()}, []string{"cp-1", "cp-2"}); err != nil {
 			t.Errorf("another host can fetch: %v", err)
 		}
 	}
@@ -231,21 +232,21 @@ func TestTheNewestCopyOfAllHosts(t *testing.T) {
 		created := time.Date(2026, 12, 22, hour, 0, 0, 0, time.UTC)
 		return backup.Entry{Manifest: backup.Manifest{Created: created, Restorable: restorable}, Backup: backup.File{Name: fmt.Sprint(hour)}}
 	}
-	all := []cluster.Copies{
+	all := []backups.Copies{
 		{Host: "cp-1", Report: standby.Report{Backups: []backup.Entry{at(3, true), at(1, true)}}},
 		{Host: "cp-2", Report: standby.Report{Backups: []backup.Entry{at(5, false), at(4, true)}}},
 		{Host: "cp-3", Problem: "no answer"},
 	}
-	if b := cluster.Newest(all); b == nil || b.On != "cp-2" || b.Backup.Name != "4" {
+	if b := backups.NewestCopy(all); b == nil || b.On != "cp-2" || b.Backup.Name != "4" {
 		t.Errorf("%+v", b)
 	}
-	if b := cluster.Newest(all[2:]); b != nil {
+	if b := backups.NewestCopy(all[2:]); b != nil {
 		t.Errorf("%+v", b)
 	}
-	if err := cluster.HasCopy(all, cluster.Backup{Entry: at(3, true)}); err != nil {
+	if err := backups.HasCopy(all, cluster.Backup{Entry: at(3, true)}); err != nil {
 		t.Error(err)
 	}
-	if err := cluster.HasCopy(all, cluster.Backup{Entry: at(6, true), On: "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9: no host of the second site has fetched 6: ") ||
+	if err := backups.HasCopy(all, cluster.Backup{Entry: at(6, true), On: "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9: no host of the second site has fetched 6: ") ||
 		!strings.Contains(err.Error(), "no answer") {
 		t.Errorf("%v", err)
 	}

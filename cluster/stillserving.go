@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -101,7 +102,7 @@ func (c *Cluster) refuseSecondCluster(ctx context.Context, s State, a *backup.Ar
 	var tried sync.WaitGroup
 	for i, h := range hosts {
 		tried.Go(func() {
-			if !s.stops(c.Inventory, h.Address) && isServer(ctx, link.DialContext, netip.AddrPortFrom(h.Address, units.APIPort).String(), ca) {
+			if !s.stops(c.Inventory, h.Address) && backups.IsServer(ctx, link.DialContext, netip.AddrPortFrom(h.Address, units.APIPort).String(), ca) {
 				serving[i] = h.Address.String()
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -75,7 +76,7 @@ func TestSurvival(t *testing.T) {
 				}
 				servers = append(servers, cluster.APIServer{Host: h.Name, State: state})
 			}
-			if got := cluster.SurvivalOf(inv, members, servers).String(); got != c.want {
+			if got := health.SurvivalOf(inv, members, servers).String(); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})

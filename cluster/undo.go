@@ -51,12 +51,12 @@ func (e *UndoError) Error() string {
 
 // assess adds the last runs.
 func (Undo) assess(ctx context.Context, c *Cluster, s State) (State, error) {
-	hosts := s.remaining(c.Names())
+	hosts := s.remaining(c.Inventory.Names())
 	byHost, err := c.Pool.History(ctx, hosts, "")
 	if err != nil {
 		return s, err
 	}
-	runs, err := history.Sequence(byHost, c.ControlPlanes())
+	runs, err := history.Sequence(byHost, c.Inventory.ControlPlanes())
 	if err != nil {
 		return s, fmt.Errorf("find the last run: %w: compare the files in /var/lib/muster/history on the hosts; to undo a change, %s", err, wording.ApplyAgain)
 	}
@@ -98,8 +98,8 @@ func (Undo) losses(State, plan.Plan) []plan.Loss { return nil }
 func (Undo) plan(c *Cluster, s State) (plan.Plan, error) {
 	s.LeftOut = maps.Clone(s.LeftOut)
 	maps.DeleteFunc(s.LeftOut, func(_ string, err error) bool { return errors.Is(err, hostconn.ErrNotInstalled) }) // no run has changed them
-	servers := names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return !serves(h) }))
-	if err := cmp.Or(s.own(c.Inventory, c.Names()), s.Unreachable(servers...)); err != nil { // they know of all runs, and have to stay alike
+	servers := inventory.Names(slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), func(h inventory.Host) bool { return !serves(h) }))
+	if err := cmp.Or(s.own(c.Inventory, c.Inventory.Names()), s.Unreachable(servers...)); err != nil { // they know of all runs, and have to stay alike
 		return plan.Plan{}, err
 	}
 	u := s.Undo

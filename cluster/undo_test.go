@@ -67,7 +67,7 @@ func TestUndoNeedsControlPlanesAndLeavesOutWorkers(t *testing.T) {
 	s.State.Undo = cluster.UndoState{
 		Runs: []history.Run{{ID: "a", Goal: "Apply"}}, Hosts: map[string]step.Undoable{"cp-1": {Targets: []step.Target{{Kind: step.TargetFile, Name: "/a"}}}},
 	}
-	worker := s.Names()[1]
+	worker := s.Inventory.Names()[1]
 	s.State.LeftOut = map[string]error{worker: errors.New("no answer")}
 	if p, err := s.Plan(s.State, cluster.Undo{}); err != nil || p.Goal != "Undo" || !slices.Equal(p.Undoes, []string{"a"}) || !slices.Equal(p.LeftOut, []string{worker}) {
 		t.Errorf("%+v, %v", p, err)

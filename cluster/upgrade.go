@@ -97,7 +97,7 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 	}
 	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, s))
 	if g.Restored {
-		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.ControlPlanes()), c.Pool); err != nil {
+		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.Inventory.ControlPlanes()), c.Pool); err != nil {
 			return s, err
 		}
 	}
@@ -109,7 +109,7 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 }
 
 func (c *Cluster) impact(ctx context.Context, s State) (Impact, error) {
-	s, err := c.AssessDrains(ctx, s)
+	s, err := c.assessDrains(ctx, s)
 	apis, unread := c.apiUse(ctx, s)
 	return Impact{s.Impact.Workloads, apis}, errors.Join(err, unread)
 }
@@ -188,9 +188,9 @@ func (s State) interrupted(drained []string, d leave.Drain) []preflight.Finding 
 	return findings
 }
 
-// Announce returns one sentence about the upgrade of a plan for a goal, and what it interrupts.
+// announceUpgrade returns one sentence about the upgrade of a plan for a goal, and what it interrupts.
 // Both are empty if no version changes or is accepted, or if the plan has an error.
-func (c *Cluster) Announce(s State, g Goal) (string, []preflight.Finding) {
+func (c *Cluster) announceUpgrade(s State, g Goal) (string, []preflight.Finding) {
 	if g, is := g.(varying); is {
 		return g.announce(c, s)
 	}
@@ -228,9 +228,9 @@ func (g Converge) announce(c *Cluster, s State) (string, []preflight.Finding) {
 	return fmt.Sprintf("Kubernetes changes from %s to %s, %s. The order is: %s.", strings.Join(from, " and "), c.Inventory.Kubernetes, c.backupBefore(s, g), strings.Join(parts, ", and then ")), findings
 }
 
-// Unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
+// unfinished returns the ways on and back after the run of a goal has failed, as an error. It returns
 // nil unless the goal is an upgrade of Kubernetes.
-func (c *Cluster) Unfinished(s State, g Goal) error {
+func (c *Cluster) unfinished(s State, g Goal) error {
 	if g, is := g.(varying); is {
 		return g.unfinished(c, s)
 	}
@@ -255,7 +255,7 @@ func (c *Cluster) backupBefore(s State, g Goal) string {
 	switch {
 	case s.silent():
 		return "without a backup, as no API server answers"
-	case !s.backsUp() && !c.UpgradesEtcd(s, g):
+	case !s.backsUp() && !c.upgradesEtcd(s, g):
 		return "without a backup, as " + noBackups
 	}
 	return "with a backup at most an hour old"
@@ -293,11 +293,11 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 	if s.silent() {
 		return nil // a repair cannot wait for a control plane that is lost
 	}
-	if err := s.Unreachable(c.ControlPlanes()...); err != nil {
+	if err := s.Unreachable(c.Inventory.ControlPlanes()...); err != nil {
 		return errors.Join(&RefusedError{what, "needs all control planes, as API servers may differ by one minor version only"}, err)
 	}
 	// The way back stays open: it may be the repair. An upgrade of etcd sets up backups.
-	if !g.Older && !s.backsUp() && !c.UpgradesEtcd(s, g) {
+	if !g.Older && !s.backsUp() && !c.upgradesEtcd(s, g) {
 		return &RefusedError{what, fmt.Sprintf("begins with a backup, and %s: set `kubernetes: %s` and run `muster apply` first, which sets them up",
 			noBackups, s.servers(c.Inventory)[servers[0]].Version)}
 	}
@@ -359,8 +359,8 @@ func (s State) continues(inv inventory.Inventory) error {
 		inv.Kubernetes, query.Latest(current))}
 }
 
-// Accepted returns an error if the API servers have accepted a later minor version than that of the inventory.
-func (s State) Accepted(inv inventory.Inventory) error {
+// accepted returns an error if the API servers have accepted a later minor version than that of the inventory.
+func (s State) accepted(inv inventory.Inventory) error {
 	if written := s.written(inv); query.Later(written, query.MinorOf(inv.Kubernetes)) {
 		return &RefusedError{"the cluster", fmt.Sprintf("has accepted Kubernetes %s, and only a restore returns it to %s", written, inv.Kubernetes)}
 	}
@@ -370,7 +370,7 @@ func (s State) Accepted(inv inventory.Inventory) error {
 // older returns an error if the cluster cannot return to the version of the inventory: an API
 // server cannot read what one with the APIs of a later version has written.
 func (s State) older(inv inventory.Inventory) error {
-	if err := s.Accepted(inv); err != nil {
+	if err := s.accepted(inv); err != nil {
 		return err
 	}
 	var current []string

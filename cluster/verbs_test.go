@@ -197,13 +197,13 @@ func TestRemoveADeadMachineThatAnswers(t *testing.T) {
 // A control plane in maintenance may be off at any time.
 func TestMaintenanceOfTwoControlPlanes(t *testing.T) {
 	s := newSim(t, stacked(3, 0)...)
-	if _, err := s.WhileOff(s.State, "cp-2"); err != nil {
+	if _, err := s.WhileOff(s.Inventory, "cp-2"); err != nil {
 		t.Error(err)
 	}
 	node := s.Nodes["cp-1"]
 	node.Metadata.Annotations = map[string]string{apistep.CordonNote: "true"}
 	s.Nodes["cp-1"] = node
-	if _, err := s.WhileOff(s.State, "cp-2"); err == nil {
+	if _, err := s.WhileOff(s.Inventory, "cp-2"); err == nil {
 		t.Error("two of three may be turned off")
 	}
 }

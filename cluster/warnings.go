@@ -24,9 +24,9 @@ import (
 	"github.com/muster-project/muster/plan"
 )
 
-// Warnings returns the findings of preflight that do not keep the named hosts from being installed.
-func (c *Cluster) Warnings(s State, hosts, ignore []string) []preflight.Finding {
-	return slices.DeleteFunc(c.Findings(s, hosts, ignore), func(f preflight.Finding) bool { return f.Severity != preflight.Warning })
+// warnings returns the findings of preflight that do not keep the named hosts from being installed.
+func (c *Cluster) warnings(s State, hosts, ignore []string) []preflight.Finding {
+	return slices.DeleteFunc(s.Findings(c.Inventory, hosts, ignore), func(f preflight.Finding) bool { return f.Severity != preflight.Warning })
 }
 
 // nodeEvents are the texts of Warning Events, by node. Those of the cluster's own pods, with
@@ -42,7 +42,7 @@ const eventsInterval = 10 * time.Second
 func (c *Cluster) nodeWarnings(ctx context.Context) nodeEvents {
 	ctx, cancel := context.WithTimeout(ctx, eventsInterval)
 	defer cancel()
-	found, _ := query.First(ctx, c.ControlPlanes(), func(ctx context.Context, host string) (nodeEvents, error) {
+	found, _ := query.First(ctx, c.Inventory.ControlPlanes(), func(ctx context.Context, host string) (nodeEvents, error) {
 		return readWarnings(ctx, connectedAPI{c, host})
 	})
 	return found

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/adopt"
 	"github.com/muster-project/muster/phases/preflight"
@@ -27,6 +28,8 @@ type Result struct {
 	Question *Question
 	// Report has the times since Open.
 	Report plan.Report
+	// Transfers is how the bundle has reached the hosts.
+	Transfers Transfers
 	// Done reports whether the plan has run to its end. An error is then about hosts that were left out, or a later part of the workflow.
 	Done bool
 	// Differences are those of hosts that were reset.
@@ -34,6 +37,9 @@ type Result struct {
 	// BackupKeys is set by Init. It describes which keys restore the backups, and where the first one was saved.
 	BackupKeys string
 }
+
+// Transfers counts the bytes that this computer and the hosts have sent.
+type Transfers = hostconn.Transfers
 
 // ValidateChecks returns an error for each name that no check has.
 func ValidateChecks(checks []string) error {
@@ -46,16 +52,43 @@ func ValidateChecks(checks []string) error {
 	return errors.Join(errs...)
 }
 
-// start begins a workflow.
-func (c *Cluster) start(ctx context.Context, leaveOut func(inventory.Host, error) bool) {
-	c.reconnect(leaveOut)
+// start begins a workflow with new connections. It returns a copy of the cluster, so that what the workflow
+// decides has no effect on later calls.
+func (c *Cluster) start(ctx context.Context, leaveOut func(inventory.Host, error) bool) *Cluster {
+	c.reconnect()
 	c.holdPools(ctx)
+	return c.leavingOut(leaveOut)
 }
 
-// reconnect gives a cluster from Open new connections: a pool remembers hosts that have failed,
-// and those that were reset since.
-func (c *Cluster) reconnect(leaveOut func(inventory.Host, error) bool) {
-	if c.LeaveOut = leaveOut; !c.opened.IsZero() {
+// leavingOut returns a copy of the cluster with another LeaveOut. It shares the connections.
+func (c *Cluster) leavingOut(leaveOut func(inventory.Host, error) bool) *Cluster {
+	call := *c
+	call.LeaveOut = leaveOut
+	return &call
+}
+
+// asGuest returns a copy of the cluster that leaves out each host that fails, takes no lock, and uploads nothing.
+// done closes its connections.
+func (c *Cluster) asGuest() (guest *Cluster, done func()) {
+	c.reconnect()
+	c.Pool.Guest, c.Pool.Locked = true, c.Pool.Locked && c.opened.IsZero()
+	return c.leavingOut(anyFailure), c.reconnect
+}
+
+func anyFailure(inventory.Host, error) bool { return true }
+
+// refresh begins a call that keeps the connections of the calls before it, unless these have left them stale.
+func (c *Cluster) refresh() {
+	if c.called && c.Pool.Stale() {
+		c.reconnect()
+	}
+	c.called = true
+}
+
+// reconnect gives a cluster from Open new connections; see hostconn.Pool.Stale.
+func (c *Cluster) reconnect() {
+	c.called = true
+	if !c.opened.IsZero() {
 		c.use(c.Pool.Bundle, "")
 	}
 }
@@ -66,14 +99,14 @@ func unchanged(err error) error { return errors.Join(err, ErrNothingChanged) }
 // orAll returns hosts, or all of the inventory if there are none.
 func (c *Cluster) orAll(hosts []string) []string {
 	if len(hosts) == 0 {
-		return c.Names()
+		return c.Inventory.Names()
 	}
 	return hosts
 }
 
 // observeFor validates a goal, asks the named hosts, or all, and warns of those that are left out.
 func (c *Cluster) observeFor(ctx context.Context, g Goal, hosts ...string) (State, error) {
-	if err := c.Validate(g); err != nil {
+	if err := c.validate(g); err != nil {
 		return State{}, err
 	}
 	s, err := c.observe(ctx, hosts...)
@@ -108,7 +141,7 @@ func (c *Cluster) survey(ctx context.Context, hosts ...string) (State, error) {
 	if s.NoNodes != nil && len(s.APIServers) > 0 {
 		c.warn("an API server answers, but does not list the nodes: " + s.NoNodes.Error())
 	}
-	if !s.New(c.Names()) && !c.AddsEvents(s) { // a host of the cluster has had its checks
+	if !s.hasNew(c.Inventory.Names()) && !c.addsEvents(s) { // a host of the cluster has had its checks
 		return s, nil
 	}
 	trySandboxes(ctx, query.ReadOnly{Pool: c.Pool}, s.Facts, s.withoutCluster(c.orAll(hosts)))
@@ -175,18 +208,13 @@ func (c *Cluster) execute(ctx context.Context, r Result) (Result, error) {
 		r.Differences.Event(e)
 		c.send(Event{Kind: EventTask, Task: e})
 	})
-	r.Report, r.Done = report.Since(before), err == nil
-	return r, errors.Join(err, c.Settle(ctx))
+	r.Report, r.Transfers, r.Done = report.Since(before), c.Pool.Transfers(), err == nil
+	return r, errors.Join(err, c.settle(ctx))
 }
 
-// Settle calls End if ctx has ended, and waits for at most 10 seconds; see Options.Abandon. Workflows do that themselves.
-func (c *Cluster) Settle(ctx context.Context) error {
-	if ctx.Err() == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(cmp.Or(c.Options.Abandon, context.WithoutCancel(ctx)), 10*time.Second)
-	defer cancel()
-	return c.End(ctx, func(host string) { c.emit(EventHostEnded, host) })
+// settle waits until the hosts have ended their steps, if ctx has ended.
+func (c *Cluster) settle(ctx context.Context) error {
+	return c.Pool.Settle(ctx, c.Options.Abandon, func(host string) { c.emit(EventHostEnded, host) })
 }
 
 func (c *Cluster) healthTimeout() time.Duration {

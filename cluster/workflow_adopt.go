@@ -16,13 +16,13 @@ import (
 // Adopt takes a running kubeadm cluster over after a question, and completes it as Apply does. A dry run calls
 // preview with the steps, if any are left, before it reports the findings. preview may be nil.
 func (c *Cluster) Adopt(ctx context.Context, g Adopt, preview func(plan.Report)) (r Result, err error) {
-	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g)); err != nil {
+	if err := cmp.Or(ValidateChecks(g.Ignore), c.validate(g)); err != nil {
 		return r, unchanged(err)
 	}
 	if _, err := c.readArchives(ctx); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(ctx, nil)
+	c = c.start(ctx, nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, g)
@@ -43,9 +43,9 @@ func (c *Cluster) Adopt(ctx context.Context, g Adopt, preview func(plan.Report))
 }
 
 func (c *Cluster) takeFromKubeadm(ctx context.Context, r Result, g Adopt, preview func(plan.Report)) (Result, error) {
-	findings, err := g.Findings(c, r.Before)
+	findings, err := g.findings(c, r.Before)
 	if err == nil && c.Options.DryRun && preview != nil {
-		if r.Report, err = c.Preview(ctx, r.Plan); err == nil {
+		if r.Report, err = c.preview(ctx, r.Plan); err == nil {
 			preview(r.Report)
 		}
 	}
@@ -53,7 +53,7 @@ func (c *Cluster) takeFromKubeadm(ctx context.Context, r Result, g Adopt, previe
 	if err != nil {
 		return r, unchanged(err)
 	}
-	for _, text := range g.Announce(c, r.Before) {
+	for _, text := range g.announce(c, r.Before) {
 		c.note(prose.Paragraph(text) + "\n")
 	}
 	if ok, err := c.consent(ctx, &r, "This takes cluster "+c.Inventory.Cluster+" over from kubeadm."); !ok {

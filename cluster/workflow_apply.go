@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/backup"
@@ -22,7 +23,7 @@ import (
 // Init installs the cluster, tests a pod on every node, and creates the first backup. Errors of the checks in
 // ignore are warnings.
 func (c *Cluster) Init(ctx context.Context, ignore ...string) (Result, error) {
-	c.start(ctx, nil)
+	c = c.start(ctx, nil)
 	var backingUp sync.WaitGroup
 	var keys string
 	backUp := func() { backingUp.Go(func() { keys = c.secureFirstBackup(ctx) }) } // while the pods are tested
@@ -37,7 +38,7 @@ func (c *Cluster) Join(ctx context.Context, hosts []string, ignore ...string) (R
 	if len(hosts) == 0 {
 		return Result{}, errors.New("no host is named")
 	}
-	c.start(ctx, AbsentOthers(hosts...))
+	c = c.start(ctx, AbsentOthers(hosts...))
 	return c.apply(ctx, change{Converge: Converge{Hosts: hosts, Ignore: ignore}, installs: true})
 }
 
@@ -47,7 +48,7 @@ func (c *Cluster) verifyInstall(ctx context.Context, before State, g change) err
 		return nil
 	}
 	defer c.watch("testing pods on %s", func() []string { return c.orAll(g.Hosts) })()
-	pods, failed := c.TestPods(ctx, before, PodTest{
+	pods, failed := c.testPods(ctx, before, health.PodTest{
 		Hosts: g.Hosts, Timeout: c.healthTimeout(), Report: func(fault string) { c.emit(EventProgress, "pods do not work yet: "+fault) },
 	})
 	if len(pods.Passed) > 0 && failed == nil {
@@ -71,13 +72,13 @@ type ApplyOptions struct {
 // Apply changes the cluster to match its inventory. That includes an upgrade of etcd and of Kubernetes.
 // Without Drain.Timeout it refuses changes for which pods have to move.
 func (c *Cluster) Apply(ctx context.Context, o ApplyOptions) (Result, error) {
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	if o.All {
 		c.LeaveOut = nil
 	}
 	if o.Saved != nil {
 		o.Hosts = o.Saved.Hosts
-		if err := Stale(o.Saved.Origin.Compare(c.Origin(o.Converge))); err != nil {
+		if err := stale(o.Saved.Origin.Compare(c.origin(o.Converge))); err != nil {
 			return Result{}, unchanged(err)
 		}
 	}
@@ -99,7 +100,7 @@ type change struct {
 
 // apply has the stages of Init, Join and Apply.
 func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
-	if err := cmp.Or(ValidateChecks(g.Ignore), c.Validate(g.Converge)); err != nil {
+	if err := cmp.Or(ValidateChecks(g.Ignore), c.validate(g.Converge)); err != nil {
 		return Result{}, err
 	}
 	if err := g.checkArchives(ctx, c); err != nil {
@@ -151,7 +152,7 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 // runChange runs the plan of a change. An upgrade of etcd is a run of its own, after which the change is planned again.
 func (c *Cluster) runChange(ctx context.Context, r Result, g change) (_ Result, err error) {
 	var etcd Result
-	if c.UpgradesEtcd(r.Before, g.Converge) {
+	if c.upgradesEtcd(r.Before, g.Converge) {
 		if etcd, err = c.reach(ctx, r.Before, UpgradeEtcd{}); err != nil {
 			return etcd, errors.Join(err, errors.New("the upgrade of etcd is not complete: `muster apply` continues it, and `muster rollback --etcd BUNDLE` undoes it"))
 		}
@@ -164,7 +165,7 @@ func (c *Cluster) runChange(ctx context.Context, r Result, g change) (_ Result, 
 	r.Report.Changed += etcd.Report.Changed
 	r.Report.Unchanged += etcd.Report.Unchanged
 	if err != nil {
-		return r, errors.Join(err, LeftOut(r.Plan), c.Unfinished(r.Before, g.Converge))
+		return r, errors.Join(err, LeftOut(r.Plan), c.unfinished(r.Before, g.Converge))
 	}
 	return r, nil
 }
@@ -191,10 +192,10 @@ func (c *Cluster) planAgain(ctx context.Context, confirmed plan.Plan, g change) 
 func (c *Cluster) planChange(ctx context.Context, s State, g change, begun bool) (Result, error) {
 	r, err := c.planned(ctx, s, g.Converge)
 	if err == nil && g.running {
-		err = c.Runs(r.Before)
+		err = r.Before.Running(c.Inventory)
 	}
 	if err == nil && g.saved != nil {
-		err = c.Verify(ctx, *g.saved, r.Before, g.Converge, begun)
+		err = c.verifySaved(ctx, *g.saved, r.Before, g.Converge, begun)
 	}
 	return r, err
 }
@@ -202,14 +203,14 @@ func (c *Cluster) planChange(ctx context.Context, s State, g change, begun bool)
 // reviewChange reports what a change means, and asks its questions.
 func (c *Cluster) reviewChange(ctx context.Context, r Result, g change) error {
 	s := r.Before
-	if hosts := slices.DeleteFunc(slices.Clone(c.orAll(g.Hosts)), func(name string) bool { return !g.installs && !s.New([]string{name}) }); len(hosts) > 0 {
-		c.found(c.Warnings(s, hosts, g.Ignore))
+	if hosts := slices.DeleteFunc(slices.Clone(c.orAll(g.Hosts)), func(name string) bool { return !g.installs && !s.hasNew([]string{name}) }); len(hosts) > 0 {
+		c.found(c.warnings(s, hosts, g.Ignore))
 	}
 	c.announce(s, g.Converge)
 	if cert.AwaitsRotation(c.phases(s)) {
 		c.warn("the cluster keeps its CA, which differs from certificates.ca: to switch, run `muster certs rotate-ca` after this run")
 	}
-	c.NoteLosses(s, r.Plan)
+	c.sendAll(c.lossNotes(s, r.Plan))
 	c.warn(Disruption(s, r.Plan))
 	if c.Options.DryRun {
 		return nil
@@ -236,7 +237,7 @@ func (c *Cluster) abandoned(s State, g Converge) error {
 
 // applyGoal is apply for other goals that converge hosts.
 func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Result, error) {
-	if err := c.Validate(g); err != nil {
+	if err := c.validate(g); err != nil {
 		return Result{}, err
 	}
 	r, err := c.prepare(ctx, g, hosts...)
@@ -244,10 +245,10 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 		return r, unchanged(err)
 	}
 	if r.Question = (&Question{Losses: r.Plan.Losses}); c.Options.DryRun {
-		c.noteApplied(r.Before.Applied)
+		c.sendAll(c.appliedNotes(r.Before.Applied))
 		return r, nil
 	}
-	c.NoteLosses(r.Before, r.Plan)
+	c.sendAll(c.lossNotes(r.Before, r.Plan))
 	c.warn(Disruption(r.Before, r.Plan))
 	if loses := Reinstalls(r.Plan); loses != "" {
 		return r, unchanged(errors.New(loses + ": run `muster apply` first"))
@@ -264,13 +265,13 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 
 // RotateKeys encrypts all Secrets with a new key.
 func (c *Cluster) RotateKeys(ctx context.Context) (Result, error) {
-	c.start(ctx, nil)
-	return c.applyGoal(ctx, RotateKeys{}, c.ControlPlanes()...)
+	c = c.start(ctx, nil)
+	return c.applyGoal(ctx, RotateKeys{}, c.Inventory.ControlPlanes()...)
 }
 
 // RunSample runs a Deployment, and waits until its Service answers on every node.
 func (c *Cluster) RunSample(ctx context.Context) (Result, error) {
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, Sample{})
 	if err != nil {
 		return Result{}, err

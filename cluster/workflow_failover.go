@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -43,11 +44,10 @@ const lastFetch = 3 * time.Minute
 // Failover continues the cluster at this second site with the newest backup, after a question. It refuses while the
 // first site answers: two clusters with the same identity would run all pods twice.
 func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, err error) {
-	if err := errors.Join(c.Validate(Standby{}), ValidateChecks(o.Ignore)); err != nil {
+	if err := errors.Join(c.validate(Standby{}), ValidateChecks(o.Ignore)); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(ctx, Absent)
-	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
+	c = c.start(ctx, Absent)
 	if o.Force && len(c.Inventory.Backup.Copies) > 0 {
 		// Its backups would be the newest ones among those of the cluster that serves.
 		c.Inventory.Backup.Copies = nil
@@ -57,14 +57,14 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if err != nil {
 		return r, unchanged(err)
 	}
-	if runs, err := c.Continues(s); err != nil {
+	if runs, err := c.continues(s); err != nil {
 		return r, unchanged(err)
 	} else if runs {
 		return c.resume(ctx, s, o)
 	}
 	c.note("looking for a newer backup at the first site")
 	soon, cancel := context.WithTimeout(ctx, lastFetch)
-	hosts := c.Fetch(soon)
+	hosts := c.backups().Fetch(soon)
 	cancel()
 	a, err := c.openCopy(ctx, hosts, o)
 	if err != nil {
@@ -76,7 +76,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if err := cmp.Or(err, noCA); err != nil {
 		return r, unchanged(err)
 	}
-	answers := c.Answering(ctx, former, ca, hosts)
+	answers := c.backups().Answering(ctx, former, ca, hosts)
 	if len(answers) > 0 && !o.Force {
 		return r, unchanged(fmt.Errorf("the first site answers: %s. Two clusters with the same identity would run all pods twice: `muster standby switchover` stops the first one "+
 			"and loses no data; if it cannot be stopped, turn its machines off. For a drill, pass --force", strings.Join(answers, ", ")))
@@ -127,7 +127,7 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 	}
 	if c.Options.DryRun {
 		return Result{Before: s, Question: &Question{Text: fmt.Sprintf("Cluster %s runs at this site already. This completes it, and removes the nodes of the first site: %s.",
-			c.Inventory.Cluster, cmp.Or(prose.ShortList(c.FormerNodes(s)), "none"))}}, nil
+			c.Inventory.Cluster, cmp.Or(prose.ShortList(s.FormerNodes(c.Inventory)), "none"))}}, nil
 	}
 	c.note(fmt.Sprintf("cluster %s runs at this site already: completing it", c.Inventory.Cluster))
 	return c.complete(ctx, o, func() (Result, error) { return c.applyRestored(ctx, o.Ignore) })
@@ -153,7 +153,7 @@ func (c *Cluster) complete(ctx context.Context, o FailoverOptions, join func() (
 // Services choose pods that no longer run, and CoreDNS has no others.
 func (c *Cluster) removeFormerNodes(ctx context.Context, ignore []string) error {
 	s, err := c.observe(ctx)
-	nodes := c.FormerNodes(s)
+	nodes := s.FormerNodes(c.Inventory)
 	if err != nil || len(nodes) == 0 {
 		return err
 	}
@@ -183,7 +183,7 @@ func (c *Cluster) runsHereOnly(ctx context.Context, o FailoverOptions) error {
 	if err != nil {
 		return err
 	}
-	answers := c.Answering(ctx, first, ca, nil)
+	answers := c.backups().Answering(ctx, first, ca, nil)
 	if len(answers) == 0 {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (c *Cluster) firstInventory(ctx context.Context, o FailoverOptions) (invent
 	if lost == nil {
 		return first, nil
 	}
-	hosts, _ := c.Copies(ctx) // openCopy needs one of them
+	hosts, _ := c.backups().Copies(ctx) // openCopy needs one of them
 	a, err := c.openCopy(ctx, hosts, o)
 	if err != nil {
 		return first, errors.Join(lost, err)
@@ -208,8 +208,8 @@ func (c *Cluster) firstInventory(ctx context.Context, o FailoverOptions) (invent
 }
 
 // openCopy reads the newest backup of the second site, and verifies it.
-func (c *Cluster) openCopy(ctx context.Context, hosts []Copies, o FailoverOptions) (*backup.Archive, error) {
-	b := Newest(hosts)
+func (c *Cluster) openCopy(ctx context.Context, hosts []backups.Copies, o FailoverOptions) (*backup.Archive, error) {
+	b := backups.NewestCopy(hosts)
 	if b == nil {
 		return nil, errors.New("the second site has no backup that can be restored: `muster standby status` shows why; `muster restore FILE` restores a backup from elsewhere")
 	}
@@ -220,7 +220,7 @@ func (c *Cluster) openCopy(ctx context.Context, hosts []Copies, o FailoverOption
 	r, w := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
-		err := c.Download(ctx, *b, w)
+		err := c.backups().Download(ctx, *b, w)
 		w.CloseWithError(err)
 		read <- err
 	}()

@@ -20,7 +20,7 @@ import (
 
 // Remove takes hosts out of the cluster, after a question. Without a timeout for the drain their pods end at once.
 func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
-	c.start(ctx, nil)
+	c = c.start(ctx, nil)
 	g.Hosts = union(g.Hosts, nil)
 	r, err := c.planRemoval(ctx, g)
 	if err != nil {
@@ -34,7 +34,7 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 }
 
 func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
-	if err := c.Validate(g); err != nil {
+	if err := c.validate(g); err != nil {
 		return Result{}, err
 	}
 	s, err := c.observeLeaving(ctx, g)
@@ -87,13 +87,13 @@ func (c *Cluster) Replace(ctx context.Context, g Replace) (Result, error) {
 	if _, err := c.readArchives(ctx); err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(ctx, AbsentOthers(g.Host))
+	c = c.start(ctx, AbsentOthers(g.Host))
 	return c.applyGoal(ctx, g, g.Host)
 }
 
 // Maintain empties a host, or returns it to service.
 func (c *Cluster) Maintain(ctx context.Context, g Maintain) (Result, error) {
-	c.start(ctx, Absent) // the host itself may still be starting
+	c = c.start(ctx, Absent) // the host itself may still be starting
 	r, err := c.planFor(ctx, g, g.Host)
 	if err != nil {
 		return r, unchanged(err)
@@ -110,7 +110,7 @@ func (c *Cluster) Maintain(ctx context.Context, g Maintain) (Result, error) {
 
 // planFor plans a goal for which hosts that do not answer are expected.
 func (c *Cluster) planFor(ctx context.Context, g Goal, hosts ...string) (Result, error) {
-	if err := c.Validate(g); err != nil {
+	if err := c.validate(g); err != nil {
 		return Result{}, err
 	}
 	s, err := c.observe(ctx, hosts...)
@@ -122,7 +122,7 @@ func (c *Cluster) planFor(ctx context.Context, g Goal, hosts ...string) (Result,
 
 // Recover continues etcd with the data of one host, after a question if that removes other members.
 func (c *Cluster) Recover(ctx context.Context, g Recover) (Result, error) {
-	c.start(ctx, AbsentOthers(g.Host))
+	c = c.start(ctx, AbsentOthers(g.Host))
 	r, err := c.planFor(ctx, g, g.Host)
 	if err != nil {
 		return r, unchanged(err)
@@ -142,11 +142,11 @@ func (c *Cluster) Roll(ctx context.Context, g Rolling) (r Result, err error) {
 	if err := ValidateChecks(g.Ignore); err != nil {
 		return r, unchanged(err)
 	}
-	c.start(ctx, AbsentOthers(g.Hosts...))
+	c = c.start(ctx, AbsentOthers(g.Hosts...))
 	g.Run = cmp.Or(g.Run, runName())
 	s, err := c.observeFor(ctx, g, g.Hosts...)
 	if err == nil {
-		s, err = c.AssessDrains(ctx, s)
+		s, err = c.assessDrains(ctx, s)
 	}
 	if err == nil {
 		r, err = c.planned(ctx, s, g)
@@ -167,7 +167,7 @@ func (c *Cluster) warnRolling(s State, g Rolling, p plan.Plan) {
 	for _, h := range c.Inventory.WithRole(inventory.Etcd) {
 		reboots := slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.Host == h.Name && t.Part == all.RollingReboot })
 		if reboots && len(c.Inventory.WithRole(inventory.Etcd)) < enough {
-			text, _ := c.WhileOff(s, h.Name) // the plan has no such host with an error
+			text, _ := s.WhileOff(c.Inventory, h.Name) // the plan has no such host with an error
 			c.warn(text)
 		}
 	}

@@ -6,13 +6,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
-	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )
@@ -20,14 +21,14 @@ import (
 // Check returns the state of the named hosts, or all, and what preflight finds in it. The control planes are asked
 // too, as each host has to reach them. Hosts that do not answer are left out.
 func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (State, []preflight.Finding, error) {
-	if err := cmp.Or(c.retired, ValidateChecks(ignore), c.Validate(Converge{Hosts: hosts})); err != nil {
+	if err := cmp.Or(c.retired, ValidateChecks(ignore), c.validate(Converge{Hosts: hosts})); err != nil {
 		return State{}, nil, err
 	}
 	if _, err := c.readArchives(ctx); err != nil {
 		return State{}, nil, err
 	}
 	hosts = c.orAll(hosts)
-	c.start(ctx, func(inventory.Host, error) bool { return true })
+	c = c.start(ctx, anyFailure)
 	s, err := c.observe(ctx, hosts...)
 	if err == nil {
 		trySandboxes(ctx, query.ReadOnly{Pool: c.Pool}, s.Facts, hosts)
@@ -36,15 +37,15 @@ func (c *Cluster) Check(ctx context.Context, hosts []string, ignore ...string) (
 	if err != nil {
 		return s, nil, err
 	}
-	c.note(c.AnnounceEncapsulation(s))
+	c.note(c.announceEncapsulation(s))
 	s.Issues = c.review(ctx, s, nil)
-	return s, c.Findings(s, hosts, ignore), nil
+	return s, s.Findings(c.Inventory, hosts, ignore), nil
 }
 
 // PutAside puts aside what other clusters have left on the named hosts, or all, unless it is in use.
 func (c *Cluster) PutAside(ctx context.Context, hosts ...string) (Result, error) {
 	g := PutAside{c.orAll(hosts)}
-	if c.start(ctx, nil); c.retired != nil {
+	if c = c.start(ctx, nil); c.retired != nil {
 		return Result{}, c.retired
 	}
 	s, err := c.observeFor(ctx, g, g.Hosts...)
@@ -66,11 +67,10 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 	if err := cmp.Or(c.retired, ValidateChecks(g.Ignore)); err != nil {
 		return f, err
 	}
-	defer func(key string) { c.BackupKey = key }(c.BackupKey) // a key that is not saved must not encrypt backups
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, g, g.Hosts...)
-	if err == nil && s.New(c.Names()) { // as Apply does, whose plan depends on it
-		s, err = c.TryPodAddresses(ctx, s, g.Hosts...)
+	if err == nil && s.hasNew(c.Inventory.Names()) { // as Apply does, whose plan depends on it
+		s, err = c.tryPodAddresses(ctx, s, g.Hosts...)
 	}
 	if err == nil {
 		s, err = c.Assess(ctx, s, g)
@@ -79,7 +79,7 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 		err = c.chooseBackupKey(s, save)
 	}
 	if err == nil {
-		f, err = c.Forecast(ctx, s, g)
+		f, err = c.forecast(ctx, s, g)
 	}
 	if err != nil {
 		return f, err
@@ -97,38 +97,39 @@ func (c *Cluster) PreviewApply(ctx context.Context, g Converge, save bool) (f Fo
 // announce reports what an upgrade does, and what it interrupts.
 func (c *Cluster) announce(s State, g Converge) {
 	c.warn(c.Inventory.API.OIDC.Warning())
-	upgrade, findings := c.Announce(s, g)
-	for _, text := range []string{c.AnnounceEncapsulation(s), c.AnnounceSize(s, g), c.AnnounceEtcd(s, g), upgrade} {
+	upgrade, findings := c.announceUpgrade(s, g)
+	for _, text := range []string{c.announceEncapsulation(s), c.announceSize(s, g), c.announceEtcd(s, g), upgrade} {
 		c.note(prose.Paragraph(text))
 	}
 	c.found(findings)
 }
 
-// NoteLosses sends events with what a plan destroys, and with what the inventory takes away from the one that was applied last.
-func (c *Cluster) NoteLosses(s State, p plan.Plan) {
-	c.note(wording.ListLosses("Lost by this change:", p.Losses))
-	c.noteApplied(s.Applied)
+// lossNotes returns events with what a plan destroys, and with what the inventory takes away from the one that was applied last.
+func (c *Cluster) lossNotes(s State, p plan.Plan) []Event {
+	notes := c.appliedNotes(s.Applied)
+	if len(p.Losses) > 0 {
+		notes = slices.Insert(notes, 0, Event{Kind: EventNote, Text: wording.ListLosses("Lost by this change:", p.Losses)})
+	}
+	return notes
 }
 
-// noteApplied reports how the inventory relates to the one that was applied last. a may be nil.
-func (c *Cluster) noteApplied(a *Applied) {
+// appliedNotes describes how the inventory relates to the one that was applied last. a may be nil.
+func (c *Cluster) appliedNotes(a *Applied) []Event {
 	if a == nil {
-		return
+		return nil
 	}
+	var notes []Event
 	if a.Problem != "" {
-		c.warn(fmt.Sprintf("%s is not compared with the inventory that was applied last: %s", c.File, a.Problem))
+		notes = append(notes, Event{Kind: EventWarning, Text: fmt.Sprintf("%s is not compared with the inventory that was applied last: %s", c.File, a.Problem)})
 	}
 	if a.Outdated {
-		c.warn(fmt.Sprintf("%s is outdated, unless you have reverted it on purpose: a newer inventory was applied %s", c.File, a.Origin()))
+		notes = append(notes, Event{Kind: EventWarning, Text: fmt.Sprintf("%s is outdated, unless you have reverted it on purpose: a newer inventory was applied %s", c.File, a.Origin())})
 	}
-	if len(a.TakesAway()) == 0 {
-		return
+	if lost := a.TakesAway(); len(lost) > 0 {
+		text := fmt.Sprintf("Compared with the inventory that was applied %s, this one takes away:\n  - %s", a.Origin(), strings.Join(lost, "\n  - "))
+		notes = append(notes, Event{Kind: EventNote, Text: text})
 	}
-	text := fmt.Sprintf("Compared with the inventory that was applied %s, this one takes away:", a.Origin())
-	for _, one := range a.TakesAway() {
-		text += "\n  - " + one
-	}
-	c.note(text)
+	return notes
 }
 
 func (c *Cluster) warnUnlisted(s State) {

@@ -32,7 +32,7 @@ type ResetOptions struct {
 // the backups on this computer, and returns them, the newest first. If that fails, the error is an *UnsavedError.
 // Hosts that cannot be reached are errors, and do not stop the others.
 func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []SavedBackup, err error) {
-	c.start(ctx, NotConnected)
+	c = c.start(ctx, NotConnected)
 	if r, err = c.planFor(ctx, Reset{}); err != nil {
 		return r, nil, unchanged(err)
 	}
@@ -69,21 +69,21 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 // resetQuestion describes the cluster, so that it is not taken for another one of the same name.
 func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (string, error) {
 	serves := "Its API does not answer."
-	if stock, err := c.Stock(ctx, s); err != nil {
+	if stock, err := c.stock(ctx, s); err != nil {
 		c.warn(err.Error())
 	} else if stock != nil {
 		serves = fmt.Sprintf("It serves %s and %s.", prose.Plural(stock.Pods, "pod"), prose.Plural(stock.Volumes, "volume"))
 	}
-	backups := "Its backups on these hosts are deleted, too."
+	fate := "Its backups on these hosts are deleted, too."
 	if !o.DeleteBackups {
 		dir, err := userdir.Backups(c.Inventory.Cluster)
 		if err != nil {
 			return "", err
 		}
-		backups = fmt.Sprintf("Its backups are saved in %s first; they contain neither images nor the contents of volumes.", dir)
+		fate = fmt.Sprintf("Its backups are saved in %s first; they contain neither images nor the contents of volumes.", dir)
 	}
 	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, including the local-path volumes: %s.\n%s\n%s",
-		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Names())), serves, backups) + c.leftByReset(), nil
+		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Inventory.Names())), serves, fate) + c.leftByReset(), nil
 }
 
 // notReset returns an error for each host that a reset left out.
@@ -100,7 +100,7 @@ func (c *Cluster) keepBackups(ctx context.Context, s State, keys []age.Identity)
 	dir, err := userdir.Backups(c.Inventory.Cluster)
 	if err == nil {
 		c.note("saving the backups")
-		saved, err = c.SaveBackups(ctx, s, dir, keys)
+		saved, err = c.saveBackups(ctx, s, dir, keys)
 	}
 	if len(saved) > 0 {
 		c.note(fmt.Sprintf("%s saved in %s", prose.Plural(len(saved), "backup"), dir))
@@ -124,7 +124,7 @@ func (e *UnsavedError) Error() string {
 
 // saveBeforeReset is keepBackups for a program that runs the plan of a reset itself.
 func (c *Cluster) saveBeforeReset(ctx context.Context) error {
-	s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Names())
+	s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Inventory.Names())
 	if err != nil {
 		return unchanged(&UnsavedError{Reason: err})
 	}

@@ -48,8 +48,7 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	if o.Drill {
 		return c.restoreForDrill(ctx, a, former, o.Ignore)
 	}
-	c.start(ctx, Absent)
-	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
+	c = c.start(ctx, Absent)
 	r, err := c.planRestore(ctx, a, former, o.Ignore)
 	if err == nil {
 		err = c.refuseSecondCluster(ctx, r.Before, a, former)
@@ -72,7 +71,7 @@ func (c *Cluster) restoreForDrill(ctx context.Context, a *backup.Archive, former
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(ctx, nil)
+	c = c.start(ctx, nil)
 	r, err := c.planRestore(ctx, a, former, ignore)
 	if err != nil {
 		return r, unchanged(err)
@@ -101,10 +100,10 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore, hasPools: len(former.Pools) > 0}
 	c.setMembers(workerpool.Records{}, workerpool.Member.Serves) // the restored pools are paused
 	g.EncryptionKeys, err = encryptionKeys(a)
-	if err := cmp.Or(err, ValidateChecks(ignore), c.Validate(g)); err != nil {
+	if err := cmp.Or(err, ValidateChecks(ignore), c.validate(g)); err != nil {
 		return r, err
 	}
-	c.Pool.Files, c.LeaveOut = RestoredFiles(a), Absent
+	c.Pool.Files, c.LeaveOut = restoredFiles(a), Absent
 	s, err := c.survey(ctx)
 	if err == nil {
 		err = c.refuseServedNodes(ctx, s)
@@ -118,7 +117,7 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 	if lost := lostWorkloads(former, c.Inventory); lost != "" {
 		c.warn(fmt.Sprintf("the next `muster apply` removes what the backup has and %s does not: %s", c.File, lost))
 	}
-	if lost := LostAddons(former, c.Inventory); len(lost) > 0 {
+	if lost := lostAddons(former, c.Inventory); len(lost) > 0 {
 		c.warn(fmt.Sprintf("these add-ons of the backup are disabled, because %s does not have them: %s", c.File, strings.Join(lost, ", ")))
 	}
 	return c.planned(ctx, s, g)
@@ -128,7 +127,7 @@ func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inv
 // that could not be reached out of Inventory, for the rest of the workflow.
 func (c *Cluster) joinOthers(ctx context.Context, before State, ignore []string) (Result, error) {
 	c.note("the backup is restored; the other hosts now join the cluster")
-	rest, absent := c.WithoutAbsent(before)
+	rest, absent := c.withoutAbsent(before)
 	c.Inventory = rest.Inventory
 	r, err := c.applyRestored(ctx, ignore)
 	if err != nil {

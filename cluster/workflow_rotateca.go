@@ -71,17 +71,21 @@ type StageResult struct {
 
 // RotateCA replaces the CAs and all certificates in stages, after each of which the cluster has to be healthy.
 // It asks before StageDrop.
+//
+// Each step is a plan of Apply with a phases.Rotation, which says what control planes trust, with which key they sign,
+// and which CA has to have signed the certificates of hosts. A certificate by which the former CA vouches for the new
+// one (pki.CA.Bridge) spares restarts.
 func (c *Cluster) RotateCA(ctx context.Context, o RotateOptions) (r Rotation, err error) {
 	g := RotateCA{To: pki.New, Step: TrustBoth, Algorithm: o.Algorithm, ServiceAccounts: o.ServiceAccounts, Ignore: o.Ignore}
-	if err := cmp.Or(o.Validate(), c.Validate(g)); err != nil {
+	if err := cmp.Or(o.Validate(), c.validate(g)); err != nil {
 		return r, err
 	}
 	if o.Until = cmp.Or(o.Until, StageSwitch); o.Abort {
 		g.To, o.Until = pki.Former, StageDrop
 	}
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	s, err := c.observeFor(ctx, g)
-	if err = cmp.Or(err, c.Runs(s)); err == nil {
+	if err = cmp.Or(err, s.Running(c.Inventory)); err == nil {
 		err = c.chooseBackupKey(s, !c.Options.DryRun)
 	}
 	if err != nil {
@@ -126,7 +130,7 @@ func (c *Cluster) previewRotation(ctx context.Context, s State, g RotateCA) (*pl
 	if err != nil {
 		return nil, err
 	}
-	report, err := c.Preview(ctx, p)
+	report, err := c.preview(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +177,7 @@ func (c *Cluster) confirmDrop(ctx context.Context, own Kubeconfig) error {
 		return err
 	}
 	text := "All kubeconfigs from before the rotation will stop working."
-	if people := c.CertificateUsers(ctx); len(people) > 0 {
+	if people := c.access().CertificateUsers(ctx); len(people) > 0 {
 		text += fmt.Sprintf(" These people log in with certificates: %s.", strings.Join(people, ", "))
 	}
 	if old, err := c.ownKubeconfig(ctx, s, own); err != nil {
@@ -240,7 +244,7 @@ func (c *Cluster) fitForRotation(ctx context.Context, s State, g RotateCA) error
 	if err != nil {
 		return err
 	}
-	report, err := c.Preview(ctx, p.Only(func(t plan.Task) bool { return !addons.ForManifests(t) }))
+	report, err := c.preview(ctx, p.Only(func(t plan.Task) bool { return !addons.ForManifests(t) }))
 	if err != nil {
 		return err
 	}
@@ -258,7 +262,7 @@ func (c *Cluster) fitForRotation(ctx context.Context, s State, g RotateCA) error
 
 // problems returns what is wrong with the hosts that answered.
 func (c *Cluster) problems(ctx context.Context, s State) ([]string, error) {
-	status, err := c.Status(ctx)
+	status, err := c.status(ctx)
 	if err != nil {
 		return nil, err
 	}

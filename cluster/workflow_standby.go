@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/text/prose"
-	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/preflight"
 )
 
 // openPrimary opens the first site of this second one.
 func (c *Cluster) openPrimary(dryRun bool) (*Cluster, error) {
-	if err := c.Validate(Standby{}); err != nil {
+	if err := c.validate(Standby{}); err != nil {
 		return nil, err
 	}
 	o := c.Options
@@ -26,7 +26,7 @@ func (c *Cluster) openPrimary(dryRun bool) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.CanContinue(first.Inventory); err != nil {
+	if err := c.canContinue(first.Inventory); err != nil {
 		return nil, errors.Join(err, first.Close())
 	}
 	return first, nil
@@ -42,11 +42,11 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 		return r, unchanged(err)
 	}
 	defer first.Close()
-	sources, err := first.BackupSources(ctx)
+	sources, err := first.backups().Sources(ctx)
 	if err != nil {
 		return r, unchanged(err)
 	}
-	c.start(ctx, nil)
+	c = c.start(ctx, nil)
 	s, err := c.survey(ctx)
 	if err == nil {
 		r, err = c.planned(ctx, s, Standby{Sources: sources, Ignore: ignore})
@@ -57,16 +57,16 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 	if r, err = c.execute(ctx, r); !r.Done {
 		return r, err
 	}
-	keys, err := c.StandbyKeys(ctx)
+	keys, err := c.backups().StandbyKeys(ctx)
 	if err == nil {
-		err = first.Share(ctx, keys)
+		err = first.backups().Share(ctx, keys)
 	}
 	if err == nil {
 		err = first.ensureBackup(ctx)
 	}
 	if err == nil {
 		c.note("fetching the newest backup")
-		c.Fetch(ctx)
+		c.backups().Fetch(ctx)
 	}
 	return r, err
 }
@@ -74,12 +74,12 @@ func (c *Cluster) SetUpStandby(ctx context.Context, ignore ...string) (r Result,
 // ensureBackup creates a backup unless a control plane has one that can be restored. The timer
 // of a new control plane creates its first one only after some minutes.
 func (c *Cluster) ensureBackup(ctx context.Context) error {
-	all, _, err := c.ownBackups(ctx, c.ControlPlanes())
+	all, _, err := c.backups().Own(ctx, c.Inventory.ControlPlanes())
 	if err != nil || slices.ContainsFunc(all, func(b Backup) bool { return b.Restorable }) {
 		return err
 	}
 	c.note("the cluster has no backup yet: creating one")
-	made, err := c.CreateBackup(ctx)
+	made, err := c.backups().Create(ctx)
 	if made.Restorable { // a copy elsewhere may have failed, which does not matter here
 		return nil
 	}
@@ -93,13 +93,12 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 		return r, unchanged(err)
 	}
 	defer first.Close()
-	c.start(ctx, nil)
-	defer func(whole inventory.Inventory) { c.Inventory = whole }(c.Inventory) // see joinOthers
+	c = c.start(ctx, nil)
 	s, err := c.survey(ctx)
 	if err != nil {
 		return r, unchanged(err)
 	}
-	if runs, err := c.Continues(s); err != nil {
+	if runs, err := c.continues(s); err != nil {
 		return r, unchanged(err)
 	} else if runs {
 		return c.resume(ctx, s, o)
@@ -141,12 +140,12 @@ func (c *Cluster) canRestore(ctx context.Context, s State, first *Cluster, o Fai
 	if err := ValidateChecks(o.Ignore); err != nil {
 		return err
 	}
-	if findings := c.Findings(s, c.Names(), o.Ignore); preflight.Errors(findings) > 0 {
+	if findings := s.Findings(c.Inventory, c.Inventory.Names(), o.Ignore); preflight.Errors(findings) > 0 {
 		return &UnfitError{findings}
 	}
 	c.note("the second site fetches the newest backup")
-	hosts := c.Fetch(ctx)
-	if err := CanFetch(hosts, first.ControlPlanes()); err != nil {
+	hosts := c.backups().Fetch(ctx)
+	if err := backups.CanFetch(hosts, first.Inventory.ControlPlanes()); err != nil {
 		return err
 	}
 	a, err := c.openCopy(ctx, hosts, o)
@@ -166,19 +165,19 @@ func stoppedQuestion(m backup.Manifest) string {
 
 // move stops the cluster of the first site, and has the second one fetch its newest backup. It
 // returns what that has, and whether the backup was created after the last write.
-func (c *Cluster) move(ctx context.Context, first *Cluster, running State) (hosts []Copies, current bool, err error) {
+func (c *Cluster) move(ctx context.Context, first *Cluster, running State) (hosts []backups.Copies, current bool, err error) {
 	if _, err := first.reach(ctx, running, StandDown{Servers: true}); err != nil {
 		return nil, false, err
 	}
-	last, current, err := first.LastBackup(ctx, running)
+	last, current, err := first.lastBackup(ctx, running)
 	if err != nil {
 		return nil, false, err
 	}
 	c.note("the second site fetches the last backup")
-	hosts = c.Fetch(ctx)
-	if HasCopy(hosts, last) != nil {
-		hosts = c.Fetch(ctx) // the first one may have joined a run that had begun before
-		if err := HasCopy(hosts, last); err != nil {
+	hosts = c.backups().Fetch(ctx)
+	if backups.HasCopy(hosts, last) != nil {
+		hosts = c.backups().Fetch(ctx) // the first one may have joined a run that had begun before
+		if err := backups.HasCopy(hosts, last); err != nil {
 			return nil, false, err
 		}
 	}

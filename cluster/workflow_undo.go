@@ -16,7 +16,7 @@ import (
 // Undo restores what the last run has changed, after a question. Before that it calls preview, unless it is nil, with the runs
 // and the steps. The report has no tasks if nothing is left to undo.
 func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Report)) (r Result, err error) {
-	c.start(ctx, func(h inventory.Host, err error) bool {
+	c = c.start(ctx, func(h inventory.Host, err error) bool {
 		return Absent(h, err) || errors.Is(err, hostconn.ErrNotInstalled)
 	})
 	defer func(guest bool) { c.Pool.Guest = guest }(c.Pool.Guest)
@@ -29,7 +29,7 @@ func (c *Cluster) Undo(ctx context.Context, preview func([]history.Run, plan.Rep
 		r, err = c.planned(ctx, s, Undo{})
 	}
 	if err == nil && len(r.Plan.Tasks) > 0 {
-		r.Report, err = c.Preview(ctx, r.Plan)
+		r.Report, err = c.preview(ctx, r.Plan)
 	}
 	if err != nil {
 		return r, unchanged(err)

@@ -72,7 +72,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o VersionOptions) (Result, error)
 	if err := c.openBundle(NeedAll); err != nil {
 		return Result{}, unchanged(err)
 	}
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	return c.apply(ctx, g)
 }
 
@@ -111,7 +111,7 @@ func (c *Cluster) setVersion(version string) (write func() error, _ error) {
 func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err error) {
 	undo := c.keepInventory()
 	defer func() { undo() }()
-	c.reconnect(Absent)
+	c.reconnect()
 	original, to := c.Inventory.Kubernetes, o.version()
 	if to == "" {
 		if to, err = c.previousVersion(ctx); err != nil {
@@ -124,7 +124,7 @@ func (c *Cluster) Rollback(ctx context.Context, o VersionOptions) (r Result, err
 		return r, err
 	}
 	c.use(c.finder().OfThisRelease(b))
-	c.holdPools(ctx)
+	c = c.start(ctx, Absent)
 	if err := c.canReturn(ctx); err != nil {
 		return r, unchanged(err)
 	}
@@ -142,28 +142,28 @@ func (c *Cluster) previousVersion(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("find the previous version of Kubernetes (or name it with --to): %w", err)
 	}
 	c.Pool.Locked = false
-	s, err := c.observe(ctx, c.ControlPlanes()...)
+	s, err := c.leavingOut(Absent).observe(ctx, c.Inventory.ControlPlanes()...)
 	if err != nil {
 		return "", err
 	}
-	previous := c.PreviousVersion(s)
+	previous := c.versionBefore(s)
 	if previous == "" {
-		return "", errors.Join(s.Unreachable(c.ControlPlanes()...), errors.New("no control plane has the programs of an earlier version of Kubernetes: name the version with --to"))
+		return "", errors.Join(s.Unreachable(c.Inventory.ControlPlanes()...), errors.New("no control plane has the programs of an earlier version of Kubernetes: name the version with --to"))
 	}
 	return previous, nil
 }
 
 // canReturn returns an error with the way by a restore if the cluster has accepted a later version than the inventory's.
 func (c *Cluster) canReturn(ctx context.Context) error {
-	s, err := c.observe(ctx, c.ControlPlanes()...)
+	s, err := c.observe(ctx, c.Inventory.ControlPlanes()...)
 	if err != nil {
 		return err
 	}
-	refused := s.Accepted(c.Inventory)
+	refused := s.accepted(c.Inventory)
 	if refused == nil {
 		return nil
 	}
-	all, _, unlisted := c.Backups(ctx)
+	all, _, unlisted := c.backups().List(ctx)
 	return errors.Join(fmt.Errorf("%w.\n%s", refused, wayBack(c.Inventory, c.File, all, time.Now())), unlisted)
 }
 
@@ -174,7 +174,7 @@ func wayBack(inv inventory.Inventory, file string, all []Backup, now time.Time) 
 		flag = " -f " + cmdline.Quote(file)
 	}
 	set := fmt.Sprintf("  set `kubernetes: %s` in %s\n", inv.Kubernetes, file)
-	b, found := NewestFor(inv, all)
+	b, found := newestFor(inv, all)
 	if !found {
 		return prose.Paragraph(fmt.Sprintf("No control plane has listed a backup that %s can read. If you downloaded one before the upgrade was accepted, or a destination in `backup.copies` has one:", inv.Kubernetes)) +
 			"\n" + set + "  muster restore" + flag + " FILE"
@@ -201,7 +201,7 @@ func (c *Cluster) RollbackEtcd(ctx context.Context, bundle string) (r Result, er
 	}
 	undo := c.keepInventory()
 	c.use(b, note)
-	c.start(ctx, Absent)
+	c = c.start(ctx, Absent)
 	if r, err = c.applyGoal(ctx, DowngradeEtcd{}); !r.Done {
 		undo()
 	} else if err == nil {

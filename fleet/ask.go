@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/internal/hostconn"
 )
 
 // Fleet is clusters that are queried or changed together.
@@ -36,7 +35,7 @@ const (
 func (f Fleet) with(c Cluster, a Activity, do func(*cluster.Cluster) error) error {
 	o := f.Options
 	o.DryRun, o.Guest = o.DryRun || a != Changing, o.Guest || a == Testing
-	o.AtOnce = max(cmp.Or(o.AtOnce, hostconn.DefaultAtOnce)/max(f.AtOnce, 1), 1) // the limit is for all clusters
+	o.AtOnce = max(cmp.Or(o.AtOnce, cluster.DefaultAtOnce)/max(f.AtOnce, 1), 1) // the limit is for all clusters
 	if logf := o.SSH.Logf; logf != nil {
 		o.SSH.Logf = func(format string, args ...any) { logf("%s: %s", c.Name, fmt.Sprintf(format, args...)) }
 	}
@@ -96,7 +95,7 @@ func (f Fleet) Preview(ctx context.Context, g cluster.Converge) []Answer[Preview
 		if err != nil {
 			return nil, err
 		}
-		p := &Preview{found.Summary(), c.Inventory.Kubernetes, cluster.Reinstalls(found.Plan), found.State.Unreachable(c.Names()...)}
+		p := &Preview{found.Summary(), c.Inventory.Kubernetes, cluster.Reinstalls(found.Plan), found.State.Unreachable(c.Inventory.Names()...)}
 		var from []string
 		for _, server := range found.State.APIServers {
 			if server.Version != p.Version {

@@ -312,3 +312,18 @@ func (i Inventory) FailureDomains() map[string]string {
 	}
 	return domains
 }
+
+// Names returns the names of hosts, in their order.
+func Names(hosts []Host) []string {
+	all := make([]string, len(hosts))
+	for i, h := range hosts {
+		all[i] = h.Name
+	}
+	return all
+}
+
+// Names returns the names of all hosts.
+func (i Inventory) Names() []string { return Names(i.Hosts) }
+
+// ControlPlanes returns the names of the hosts with an API server.
+func (i Inventory) ControlPlanes() []string { return Names(i.WithRole(ControlPlane)) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/plan/saved"
 	"github.com/muster-project/muster/templates"
 )
@@ -45,17 +46,15 @@ func (f changing) applySaved(s fakefleet.Shape) {
 	f.must(f.Describe(s))
 	var then saved.Plan
 	f.open(func(c *cluster.Cluster) {
-		have, err := c.Observe(f.t.Context())
+		forecast, err := c.PreviewApply(f.t.Context(), cluster.Converge{}, true)
 		f.must(err)
-		forecast, err := c.Forecast(f.t.Context(), have, cluster.Converge{})
-		f.must(err)
-		then, err = c.Save(forecast, cluster.Converge{})
+		then, err = forecast.Saved()
 		f.must(err)
 	})
 	f.open(func(c *cluster.Cluster) {
-		have, err := c.Observe(f.t.Context())
+		c.Options.DryRun = true
+		_, err := c.Apply(f.t.Context(), cluster.ApplyOptions{Saved: &then})
 		f.must(err)
-		f.must(c.Verify(f.t.Context(), then, have, cluster.Converge{}, false))
 	})
 	_, err := f.Reach(f.t.Context(), cluster.Converge{})
 	f.must(err)
@@ -151,7 +150,7 @@ func TestSavedPlansDriftHistoryAndUndo(t *testing.T) {
 	f.Machine("w-2").PowerOff()
 	f.drifts("w-2 could not be checked")
 	f.open(func(c *cluster.Cluster) {
-		runs, err := c.History(t.Context())
+		runs, err := (&inspect.Cluster{Inventory: c.Inventory, Pool: c.Pool}).History(t.Context())
 		var got []string
 		for _, r := range runs {
 			got = append(got, r.Goal+" "+string(r.Outcome))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -99,8 +100,8 @@ func testPods(t *testing.T, f *fakefleet.Fleet) {
 		t.Fatal(err)
 	}
 	defer c.Pool.Close()
-	if result, err := c.TestPods(t.Context(), cluster.State{}, cluster.PodTest{}); err != nil || len(result.Passed) != len(f.Machines) {
-		t.Errorf("pods: %+v, %v", result, err)
+	if result, failed, err := health.TestPods(t.Context(), c.Inventory, c.Pool, health.Before{}, health.PodTest{}); err != nil || failed != nil || len(result.Passed) != len(f.Machines) {
+		t.Errorf("pods: %+v, %v, %v", result, failed, err)
 	}
 }
 

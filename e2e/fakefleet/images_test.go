@@ -77,7 +77,7 @@ func TestArchivesOfImages(t *testing.T) {
 	f.must(os.Remove(f.Machine("w-1").Images().Path(web)))
 	forecast, err := c.PreviewApply(ctx, cluster.Converge{}, true)
 	f.must(err)
-	saved, err := c.Save(forecast, cluster.Converge{})
+	saved, err := forecast.Saved()
 	f.must(err)
 	f.beside("shop.tar", archivetest.Layout(t, runtime.GOARCH, strings.Repeat("newer", 1000), web))
 	if _, err := c.Apply(ctx, cluster.ApplyOptions{Saved: &saved}); !strings.Contains(fmt.Sprint(err), "out of date") {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/internal/access"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/templates"
@@ -46,6 +47,10 @@ func newLogins(t *testing.T) logins {
 	return l
 }
 
+func (l logins) access() *access.Cluster {
+	return &access.Cluster{Inventory: l.Inventory, Pool: l.Pool, Warn: func(string) {}}
+}
+
 func (l logins) must(err error) {
 	l.t.Helper()
 	if err != nil {
@@ -56,7 +61,7 @@ func (l logins) must(err error) {
 func (l logins) issue(user string) pki.Login {
 	request, err := pki.Person(user, []string{"dev"}, time.Hour)
 	l.must(err)
-	entry, err := l.Login(l.t.Context(), user, request, nil)
+	entry, err := l.access().Login(l.t.Context(), user, request, nil)
 	l.must(err)
 	login, err := pki.ParseLogin(entry.Cert)
 	l.must(err)
@@ -65,7 +70,7 @@ func (l logins) issue(user string) pki.Login {
 
 // revoked returns whether each listed login is revoked, by its ID.
 func (l logins) revoked() map[string]bool {
-	all, err := l.Logins(l.t.Context())
+	all, err := l.access().Logins(l.t.Context())
 	l.must(err)
 	revoked := map[string]bool{}
 	for _, login := range all {
@@ -110,7 +115,7 @@ func TestAdministratorReplacesARevokedCertificate(t *testing.T) {
 		return changed
 	}
 	merge(t.Context())
-	first, err := l.Logins(t.Context())
+	first, err := l.access().Logins(t.Context())
 	if err != nil || len(first) != 1 || merge(t.Context()) {
 		t.Fatalf("the first certificate is not listed, or not kept: %v, %v", first, err)
 	}
@@ -132,10 +137,10 @@ func TestNoLastingCertificateWithoutARecord(t *testing.T) {
 	l.Machines[2].PowerOff()
 	request, err := pki.Person("alice", nil, time.Hour)
 	l.must(err)
-	if entry, err := l.Login(t.Context(), "alice", request, nil); err == nil || entry.Cert != nil {
+	if entry, err := l.access().Login(t.Context(), "alice", request, nil); err == nil || entry.Cert != nil {
 		t.Errorf("a person gets a certificate: %v", err)
 	}
-	entry, err := l.Credentials(t.Context(), "", "demo")
+	entry, err := l.access().Credentials(t.Context(), "", "demo")
 	l.must(err)
 	if login, err := pki.ParseLogin(entry.Cert); err != nil || login.Until.Sub(login.Issued) > time.Hour {
 		t.Errorf("an administrator gets %+v, %v", login, err)

@@ -190,5 +190,5 @@ func (f *Fleet) Reach(ctx context.Context, g cluster.Goal) (plan.Report, error) 
 		return plan.Report{}, err
 	}
 	report, err := c.Run(ctx, p, nil)
-	return report, errors.Join(err, have.Unreachable(c.Names()...))
+	return report, errors.Join(err, have.Unreachable(c.Inventory.Names()...))
 }

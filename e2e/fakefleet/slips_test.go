@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/pki"
@@ -151,7 +152,7 @@ func TestAHostThatTheFileLacksIsNamedAndNoFormerNode(t *testing.T) {
 		t.Errorf("takes away %q", got)
 	}
 	f.open(func(c *cluster.Cluster) {
-		if nodes := c.FormerNodes(s); len(nodes) > 0 {
+		if nodes := s.FormerNodes(c.Inventory); len(nodes) > 0 {
 			t.Errorf("a repeated failover would remove %q", nodes)
 		}
 	})
@@ -181,7 +182,7 @@ func TestStateOfANewerMusterIsRefused(t *testing.T) {
 		}
 	}
 	f.open(func(c *cluster.Cluster) {
-		if _, err := c.History(t.Context()); !strings.Contains(fmt.Sprint(err), "a newer muster") {
+		if _, err := (&inspect.Cluster{Inventory: c.Inventory, Pool: c.Pool}).History(t.Context()); !strings.Contains(fmt.Sprint(err), "a newer muster") {
 			t.Errorf("history: %v", err)
 		}
 	})

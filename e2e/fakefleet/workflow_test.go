@@ -52,6 +52,20 @@ func TestWorkflowsOfAProgram(t *testing.T) {
 	if r, err := c.Remove(ctx, w2); err != nil || len(r.Question.Losses) == 0 {
 		t.Fatalf("remove: %v, after the question %q", err, r.Question)
 	}
+	// Neither the host that was reset, nor Drift's connections, nor a host that was off affect later calls.
+	if _, err := c.Drift(ctx, cluster.Converge{}); err != nil {
+		t.Fatal(err)
+	}
+	f.Machine("w-1").PowerOff()
+	if _, err := c.Observe(ctx); !cluster.Unreachable(err) {
+		t.Fatalf("observe without w-1: %v", err)
+	}
+	if err := f.Machine("w-1").PowerOn(); err != nil {
+		t.Fatal(err)
+	}
+	if have, err := c.Observe(ctx); err != nil || len(have.Facts) != 3 {
+		t.Fatalf("observe after w-1 has returned: %d hosts, %v", len(have.Facts), err)
+	}
 	if r, err := c.Join(ctx, w2.Hosts); err != nil || r.Report.Changed == 0 {
 		t.Fatalf("join after the removal: %v", err)
 	}

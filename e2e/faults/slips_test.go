@@ -132,7 +132,7 @@ func (d badDay) commands() []plan.Loss {
 	for n := range named {
 		c, err := d.fleet.Cluster(true)
 		d.must(err)
-		g := d.goal(c.Names())
+		g := d.goal(c.Inventory.Names())
 		operators.Go(func() {
 			defer c.Pool.Close()
 			time.Sleep(time.Duration(n) * d.duration("second operator", time.Second)) // on the clock of synctest: the seed decides the overlap

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package health_test
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -102,7 +102,7 @@ func TestControlPlane(t *testing.T) {
 			if c.spoil != nil {
 				c.spoil(&p)
 			}
-			st, err := cluster.Look(t.Context(), inv, p)
+			st, err := health.Look(t.Context(), inv, p, health.Sources{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package health_test
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
@@ -69,7 +69,7 @@ func TestDiagnoseService(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &servers{dead: "cp-1", asked: map[string]service.Aims{}, read: map[string]bool{}}
-	r, err := cluster.DiagnoseService(t.Context(), inv, s, cluster.WayTo{Namespace: "shop", Name: "web", Hosts: []string{"w-2"}})
+	r, err := inspect.DiagnoseService(t.Context(), inv, s, inspect.WayTo{Namespace: "shop", Name: "web", Hosts: []string{"w-2"}})
 	if err != nil || len(r.Findings) != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}

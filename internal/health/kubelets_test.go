@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package health_test
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 )
@@ -55,7 +55,7 @@ func TestStatusFindsUnreachedKubelets(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
-			st, err := cluster.Look(t.Context(), inv, c.hosts)
+			st, err := health.Look(t.Context(), inv, c.hosts, health.Sources{})
 			if took := time.Since(begun); (took >= 15*time.Second) != c.waits {
 				t.Errorf("%s: took %s on the fake clock", name, took)
 			}

@@ -36,8 +36,6 @@ type Hosts interface {
 
 // Sources are the evidence that only the workflows can provide.
 type Sources struct {
-	// Mark returns an error if a machine is not the host that the inventory claims.
-	Mark func(ctx context.Context, host string) error
 	// Differences returns findings about drift, and about failed runs on the named hosts. It may be nil.
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
 	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
@@ -173,7 +171,7 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 	var certificates renewal.Report
 	var unmended *diagnose.Finding
 	asked.Go(func() { unexamined = l.examine(ctx, i) })
-	asked.Go(func() { mark = l.sources.Mark(ctx, h.Name) })
+	asked.Go(func() { mark = query.CheckMark(ctx, l.hosts, l.cluster.Inventory, h.Name) })
 	asked.Go(func() { certificates, _ = query.Certificates(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
 	if h.IsNode() {
 		asked.Go(func() { st.Shim = l.shim(ctx, h.Name) })

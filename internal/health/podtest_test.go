@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package health_test
 
 import (
 	"errors"
@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/inventory"
 )
@@ -42,7 +43,7 @@ func TestPodsAfterARun(t *testing.T) {
 			if c.cni != "" {
 				inv.Network.CNI = c.cni
 			}
-			result, failed, err := cluster.PodsWith(t.Context(), inv, c.hosts, running(), cluster.PodTest{Hosts: c.named})
+			result, failed, err := health.TestPods(t.Context(), inv, c.hosts, installed(), health.PodTest{Hosts: c.named})
 			var nodes, findings []string
 			if failed != nil {
 				nodes = failed.Nodes
@@ -62,10 +63,19 @@ func TestPodsAfterARun(t *testing.T) {
 func TestPodTestIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &hosts{lost: map[string][]diagnose.Finding{"w-2": apartFrom("cp-1")}}
-		test := cluster.PodTest{Hosts: []string{"w-2"}, Timeout: time.Minute, Report: func(string) { h.lost = nil }}
-		result, failed, err := cluster.PodsWith(t.Context(), parsed(t), h, running(), test)
+		test := health.PodTest{Hosts: []string{"w-2"}, Timeout: time.Minute, Report: func(string) { h.lost = nil }}
+		result, failed, err := health.TestPods(t.Context(), parsed(t), h, installed(), test)
 		if peers := h.aims["w-2"].Pods; err != nil || failed != nil || !slices.Equal(result.Passed, test.Hosts) || len(peers) != 1 || peers[0].Host != "cp-1" {
 			t.Errorf("%+v with %+v: %v, %v", result, peers, failed, err)
 		}
 	})
+}
+
+// installed returns the state of a cluster in which all hosts have joined.
+func installed() health.Before {
+	known := map[string]facts.Facts{}
+	for _, name := range []string{"cp-1", "w-1", "w-2"} {
+		known[name] = facts.Facts{Cluster: "demo"}
+	}
+	return health.Before{Facts: known}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package health_test
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/hostconn"
@@ -155,13 +155,13 @@ func (h *hosts) Await(context.Context, string, step.Condition) (*step.Event, err
 	return &step.Event{State: step.Failed, Evidence: h.evidence, Remedy: "do it"}, nil
 }
 
-func look(t *testing.T, h *hosts) cluster.Status {
+func look(t *testing.T, h *hosts) health.Status {
 	t.Helper()
 	inv, err := inventory.Parse(strings.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	st, err := cluster.Look(t.Context(), inv, h)
+	st, err := health.Look(t.Context(), inv, h, health.Sources{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestHealthy(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 	for _, host := range st.Hosts {
-		if host.Node != "Ready" || host.Pod == nil || *host.Pod != (cluster.Pod{Starts: true, Nodes: 2, Of: 2, API: true, DNS: true}) {
+		if host.Node != "Ready" || host.Pod == nil || *host.Pod != (health.Pod{Starts: true, Nodes: 2, Of: 2, API: true, DNS: true}) {
 			t.Errorf("%+v", host)
 		}
 	}
@@ -248,7 +248,7 @@ func TestUnhealthy(t *testing.T) {
 			h := healthy()
 			c.spoil(h)
 			st := look(t, h)
-			i := slices.IndexFunc(st.Hosts, func(host cluster.Host) bool { return host.Name == c.host })
+			i := slices.IndexFunc(st.Hosts, func(host health.Host) bool { return host.Name == c.host })
 			if st.Healthy != c.well || !slices.ContainsFunc(st.Hosts[i].Findings, func(f diagnose.Finding) bool { return strings.Contains(f.Says, c.says) }) {
 				t.Errorf("healthy %t, %s: %+v", st.Healthy, c.host, st.Hosts[i])
 			}
@@ -297,13 +297,13 @@ func TestStatusOfAnotherNetwork(t *testing.T) {
 	h := healthy()
 	h.lost = map[string][]diagnose.Finding{"w-1": {{Says: "no API"}}}
 	ctx, interrupt := context.WithCancel(t.Context())
-	st, err := cluster.Look(ctx, inv, h)
+	st, err := health.Look(ctx, inv, h, health.Sources{})
 	want := []string{"w-1: a pod got the address 10.244.0.7, which is outside network.pods [10.200.0.0/16]", "w-1: no API"}
 	if err != nil || !slices.Equal(st.Problems(), want) {
 		t.Errorf("got %q, %v; want %q", st.Problems(), err, want)
 	}
 	interrupt()
-	if _, err := cluster.Look(ctx, inv, h); !errors.Is(err, context.Canceled) {
+	if _, err := health.Look(ctx, inv, h, health.Sources{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: got %v", err)
 	}
 }
@@ -316,4 +316,13 @@ func TestAnUnlistedNodeThatIsNotReady(t *testing.T) {
 	if err != nil || st.Healthy || !strings.Contains(string(text), `"unlisted":["old"]`) || !strings.Contains(string(text), "node old is NotReady") {
 		t.Errorf("%s: %v", text, err)
 	}
+}
+
+func parsed(t *testing.T) inventory.Inventory {
+	t.Helper()
+	inv, err := inventory.Parse(strings.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return inv
 }

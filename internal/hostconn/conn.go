@@ -32,6 +32,7 @@ type Conn struct {
 	session *protocol.Session
 	allowed allowances
 	feeding atomic.Int32 // blobs that this computer is sending to the host
+	reset   atomic.Bool  // a step has removed muster from the host
 
 	asking chan struct{} // see onBehalf
 
@@ -229,6 +230,9 @@ func (c *Conn) Apply(ctx context.Context, steps step.List, check bool, each func
 
 // send makes a call of protocol.OpApply.
 func (c *Conn) send(ctx context.Context, r protocol.Request, each func(step.Event)) error {
+	if !r.Check && slices.ContainsFunc(r.Steps, step.Unrecorded.Of) {
+		c.reset.Store(true)
+	}
 	if !r.Check && slices.ContainsFunc(r.Steps, step.Reboots.Of) {
 		return c.applyRebooting(ctx, r, each)
 	}

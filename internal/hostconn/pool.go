@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/netip"
 	"os"
 	"os/user"
@@ -381,54 +380,6 @@ func (p *Pool) Installing() []string {
 	return slices.DeleteFunc(p.Pending(), func(name string) bool {
 		found, answered := p.host(name).node.made()
 		return !answered || found.installed()
-	})
-}
-
-// End ends the muster-node of each host, and waits until its current step has ended, or
-// until ctx ends. It calls ended, if not nil, for each host that has ended, one call at
-// a time, and returns the names of the others.
-func (p *Pool) End(ctx context.Context, ended func(host string)) (busy []string) {
-	p.mu.Lock()
-	names := slices.Sorted(maps.Keys(p.hosts))
-	p.mu.Unlock()
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, name := range names {
-		c, ok := p.host(name).agent.made()
-		if !ok {
-			continue
-		}
-		all.Go(func() {
-			done := c.end(ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			if !done {
-				busy = append(busy, name)
-			} else if ended != nil {
-				ended(name)
-			}
-		})
-	}
-	all.Wait()
-	slices.Sort(busy)
-	return busy
-}
-
-// Close closes all connections. Connections that are being opened end with their own
-// context.
-func (p *Pool) Close() error {
-	p.mu.Lock()
-	names := slices.Sorted(maps.Keys(p.hosts))
-	p.mu.Unlock()
-	return each(names, func(name string) error {
-		var errs []error
-		if c, ok := p.host(name).agent.made(); ok {
-			errs = append(errs, c.close())
-		}
-		if link, ok := p.host(name).link.made(); ok {
-			errs = append(errs, link.Close())
-		}
-		return errors.Join(errs...)
 	})
 }
 

@@ -101,12 +101,8 @@ func (p *Pool) forgetLost(name string) {
 	if !ok && !h.agent.failed() {
 		return // it is being opened
 	}
-	if ok {
-		select {
-		case <-c.session.Done():
-		default:
-			return
-		}
+	if ok && !c.ended() {
+		return
 	}
 	p.mu.Lock()
 	if p.hosts[name] == h {

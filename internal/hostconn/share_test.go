@@ -257,7 +257,7 @@ func TestNoHostListensWithoutNeed(t *testing.T) {
 			if err := s.Connect(t.Context(), s.names); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := (&cluster.Cluster{Pool: s.Pool}).Preview(t.Context(), s.plan(t, s.names)); err != nil || s.Sent() != s.Transfers().Node {
+			if _, err := (&plan.Runner{Agent: s.Pool.Inspecting, Check: true}).Run(t.Context(), s.plan(t, s.names)); err != nil || s.Sent() != s.Transfers().Node {
 				t.Errorf("%+v, %v", s.Transfers(), err)
 			}
 		},

@@ -39,6 +39,7 @@ var layers = [][]string{
 	{"internal/hostconn", "internal/workerpool/poolplan", "internal/workerpool/store", "internal/testutil/phasestest"},
 	// Workflows.
 	{"internal/health", "internal/workerpool/autoscaler"},
+	{"internal/access", "internal/backups"},
 	{"cluster"},
 	{"fleet", "internal/workerpool/installer"},
 	{"internal/workerpool/keeper"},
@@ -128,6 +129,9 @@ func TestImportsGoOneWay(t *testing.T) {
 			to, ours := strings.CutPrefix(i, module)
 			if !ours {
 				continue
+			}
+			if within(from, "cmd") && to == "internal/hostconn" {
+				t.Errorf("%s imports %s: commands reach hosts through package cluster", from, to)
 			}
 			below, other := layerOf(to)
 			if other != folder && below >= layer {

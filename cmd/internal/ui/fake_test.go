@@ -30,7 +30,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
-	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/remote"
@@ -129,8 +129,8 @@ func (f *fake) Status(ctx context.Context) (cluster.Status, error) {
 	return st.Only(nil), f.err
 }
 
-func (f *fake) Units(context.Context, string) ([]cluster.Unit, error) {
-	return []cluster.Unit{
+func (f *fake) Units(context.Context, string) ([]inspect.Unit, error) {
+	return []inspect.Unit{
 		{Name: "containerd.service", State: "active", Sub: "running", Since: "Mon 09:00:03 UTC" + f.says, Memory: 60 << 20},
 		{Name: "kubelet.service", State: "activating", Sub: "auto-restart", Restarts: 14},
 	}, f.err
@@ -140,13 +140,13 @@ func (f *fake) Journal(_ context.Context, host, unit string, _ int) (string, err
 	return unit + " starts on " + host + "\n\x1b[31mlogin\x1b[0m with password=hunter2\n" + f.says, f.err
 }
 
-func (f *fake) PodLog(_ context.Context, of cluster.Container, _ int, previous bool) (string, error) {
+func (f *fake) PodLog(_ context.Context, of inspect.Container, _ int, previous bool) (string, error) {
 	return fmt.Sprintf("%v, previous: %v\nAuthorization: Bearer hunter2\n2026-12-26T10:13:27Z password: my hunter2\nuser \x1b]\n%s", of, previous, f.says), f.err
 }
 
-func (f *fake) Certificates(_ context.Context, hosts []string) (all []cluster.HostCertificates) {
+func (f *fake) Certificates(_ context.Context, hosts []string) (all []inspect.HostCertificates) {
 	for _, name := range hosts {
-		h := cluster.HostCertificates{Host: name}
+		h := inspect.HostCertificates{Host: name}
 		switch {
 		case f.err != nil:
 			h.Problem = f.err.Error()
@@ -184,11 +184,11 @@ func (f *fake) Backups(context.Context) ([]cluster.Backup, []string, error) {
 	return f.backups(), nil, nil
 }
 
-func (f *fake) Releases(context.Context) ([]cluster.Release, []*hostconn.HostError) {
+func (f *fake) Releases(context.Context) ([]inspect.Release, []*cluster.HostError) {
 	if f.err != nil {
-		return nil, []*hostconn.HostError{{Host: "cp-1", Err: f.err}}
+		return nil, []*cluster.HostError{{Host: "cp-1", Err: f.err}}
 	}
-	return []cluster.Release{
+	return []inspect.Release{
 		{Artifact: "containerd", Version: "2.4.2" + f.says, InUse: []string{"cp-1", "w-1"}},
 		{Artifact: "kubernetes", Version: "1.36.8", InUse: []string{"w-1"}, Kept: []string{"cp-1"}},
 		{Artifact: "kubernetes", Version: "1.37.3", InUse: []string{"cp-1"}},
@@ -241,7 +241,7 @@ func (f *fake) Explain(_ context.Context, node, namespace, name string) (string,
 	return fmt.Sprintf("frontend   10.96.3.7:80/tcp\nservice    %s/%s\nseen from  node %q\n%s", namespace, name, node, f.says), f.err
 }
 
-func (f *fake) Service(_ context.Context, to cluster.WayTo) (service.Report, error) {
+func (f *fake) Service(_ context.Context, to inspect.WayTo) (service.Report, error) {
 	return service.Report{
 		Links:    []service.Link{{Name: "name", State: service.OK, Says: fmt.Sprint("resolves on ", to.Hosts)}, {Name: "endpoints", State: service.Broken, Says: "none is ready" + f.says}},
 		Findings: []service.Finding{{Finding: diagnose.Finding{Link: "endpoints", Says: "no pod is ready", Evidence: []string{"web-2 crashes"}, Remedy: "read its log"}}},
@@ -249,7 +249,7 @@ func (f *fake) Service(_ context.Context, to cluster.WayTo) (service.Report, err
 }
 
 // Shell starts a real one on this computer.
-func (f *fake) Shell(_ context.Context, in cluster.Container, size remote.Size) (remote.Terminal, error) {
+func (f *fake) Shell(_ context.Context, in inspect.Container, size remote.Size) (remote.Terminal, error) {
 	if f.err != nil {
 		return nil, f.err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/mask"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
@@ -88,8 +89,8 @@ func hostPage(r *request) {
 		}
 		findings(s, own)
 	})
-	units := source[[]cluster.Unit]{key: []string{"units", h.Name}, read: func(ctx context.Context, c Cluster) ([]cluster.Unit, error) { return c.Units(ctx, h.Name) }}
-	units.show(r, "Services", func(s *section, all []cluster.Unit) {
+	units := source[[]inspect.Unit]{key: []string{"units", h.Name}, read: func(ctx context.Context, c Cluster) ([]inspect.Unit, error) { return c.Units(ctx, h.Name) }}
+	units.show(r, "Services", func(s *section, all []inspect.Unit) {
 		var rows [][]cell
 		for _, u := range all {
 			rows = append(rows, []cell{

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/inspect"
 	words "github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -137,7 +138,7 @@ func certificates(r *request, key string, hosts []string) {
 
 func releasesPage(r *request) {
 	r.ask(filter())
-	releases := source[partial[cluster.Release]]{[]string{"releases"}, allHostsTime, func(ctx context.Context, c Cluster) (found partial[cluster.Release], _ error) {
+	releases := source[partial[inspect.Release]]{[]string{"releases"}, allHostsTime, func(ctx context.Context, c Cluster) (found partial[inspect.Release], _ error) {
 		all, failed := c.Releases(ctx)
 		for _, err := range failed {
 			found.missing = append(found.missing, err.Error())
@@ -145,7 +146,7 @@ func releasesPage(r *request) {
 		found.items = all
 		return found, nil
 	}}
-	releases.show(r, "Programs on the hosts", func(s *section, found partial[cluster.Release]) {
+	releases.show(r, "Programs on the hosts", func(s *section, found partial[inspect.Release]) {
 		used := map[string]int{} // versions, by artifact
 		for _, one := range found.items {
 			used[one.Artifact] += min(len(one.InUse), 1)

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/ui/terminal"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/remote"
 )
@@ -116,8 +116,8 @@ func podPage(r *request) {
 	eventsOf(r, "Pod")
 }
 
-func (r *request) container() cluster.Container {
-	return cluster.Container{Namespace: r.query.Get("namespace"), Pod: r.query.Get("name"), Name: r.query.Get("container")}
+func (r *request) container() inspect.Container {
+	return inspect.Container{Namespace: r.query.Get("namespace"), Pod: r.query.Get("name"), Name: r.query.Get("container")}
 }
 
 func (r *request) podLink() link {
@@ -125,7 +125,7 @@ func (r *request) podLink() link {
 	return link{Text: of.Pod, URL: r.to("pod", "namespace", of.Namespace, "name", of.Pod)}
 }
 
-func containerName(c cluster.Container) string {
+func containerName(c inspect.Container) string {
 	return fmt.Sprintf("%s/%s, container %s", c.Namespace, c.Pod, c.Name)
 }
 

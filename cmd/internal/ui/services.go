@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/phases"
@@ -67,7 +67,7 @@ const (
 
 // servicePage tests from one node unless all are chosen: a page must not start a thousand pods by being opened.
 func servicePage(r *request) {
-	to := cluster.WayTo{Namespace: r.query.Get("namespace"), Name: r.query.Get("name")}
+	to := inspect.WayTo{Namespace: r.query.Get("namespace"), Name: r.query.Get("name")}
 	nodes := phases.Cluster{Inventory: r.cluster.Inventory}.Nodes()
 	if r.host.Name == "" {
 		r.host = nodes[0] // an inventory has a control plane
@@ -110,7 +110,7 @@ func servicePage(r *request) {
 	eventsOf(r, "Service")
 }
 
-func explanation(r *request, of cluster.WayTo) {
+func explanation(r *request, of inspect.WayTo) {
 	host := r.host.Name
 	title := "The proxier on " + host
 	if !slices.Contains(units.Units(units.On(r.cluster.Inventory, r.host)), templates.ProxierService) {

@@ -25,27 +25,27 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
-	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/plan/history"
 	"github.com/muster-project/muster/remote"
 )
 
-// Cluster is the part of *cluster.Cluster that the pages need.
+// Cluster is what the pages read of a cluster.
 type Cluster interface {
 	Status(ctx context.Context) (cluster.Status, error)
-	Units(ctx context.Context, host string) ([]cluster.Unit, error)
+	Units(ctx context.Context, host string) ([]inspect.Unit, error)
 	Journal(ctx context.Context, host, unit string, lines int) (string, error)
-	Certificates(ctx context.Context, hosts []string) []cluster.HostCertificates
+	Certificates(ctx context.Context, hosts []string) []inspect.HostCertificates
 	EtcdMembers(ctx context.Context) (etcd.MemberList, error)
 	Backups(ctx context.Context) (all []cluster.Backup, unreadable []string, err error)
-	Releases(ctx context.Context) ([]cluster.Release, []*hostconn.HostError)
+	Releases(ctx context.Context) ([]inspect.Release, []*cluster.HostError)
 	History(ctx context.Context) ([]history.Run, error)
 	Record(ctx context.Context, id string) ([]history.Run, error)
 	API(ctx context.Context) objects.Getter
-	PodLog(ctx context.Context, of cluster.Container, lines int, previous bool) (string, error)
-	Shell(ctx context.Context, in cluster.Container, size remote.Size) (remote.Terminal, error)
+	PodLog(ctx context.Context, of inspect.Container, lines int, previous bool) (string, error)
+	Shell(ctx context.Context, in inspect.Container, size remote.Size) (remote.Terminal, error)
 	Explain(ctx context.Context, node, namespace, name string) (string, error)
-	Service(ctx context.Context, to cluster.WayTo) (service.Report, error)
+	Service(ctx context.Context, to inspect.WayTo) (service.Report, error)
 }
 
 // Options configure Serve. The functions are called from several goroutines.

@@ -16,10 +16,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/inspect"
 )
 
 func main() { os.Exit(program.Main("network", run)) }
@@ -68,7 +68,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 type result struct {
 	network  string
 	services int
-	rounds   []cluster.Bench
+	rounds   []inspect.Bench
 }
 
 // median returns that of a value of a path, by its position.

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/inspect"
 )
 
 func TestRender(t *testing.T) {
-	rounds := func(mbits ...float64) (all []cluster.Bench) {
+	rounds := func(mbits ...float64) (all []inspect.Bench) {
 		for _, m := range mbits {
-			all = append(all, cluster.Bench{Paths: []cluster.BenchPath{{Path: "pod to pod", Speed: connectivity.Speed{BitsPerSecond: m * 1e6}}}})
+			all = append(all, inspect.Bench{Paths: []inspect.BenchPath{{Path: "pod to pod", Speed: connectivity.Speed{BitsPerSecond: m * 1e6}}}})
 		}
 		return all
 	}

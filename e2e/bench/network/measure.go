@@ -15,8 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/lab"
 )
 
@@ -68,7 +68,7 @@ func measure(ctx context.Context, o options, services int, progress io.Writer) (
 		}
 		for range o.rounds {
 			out, err := c.Muster(ctx, "bench", "network", "--time", o.each.String(), "-o", "json", fmt.Sprint("--underlay=", n.name == underlay))
-			var b cluster.Bench
+			var b inspect.Bench
 			if err := errors.Join(err, json.Unmarshal(out, &b)); err != nil {
 				return nil, fmt.Errorf("measure %s: %w\n%s", n.name, err, out)
 			}

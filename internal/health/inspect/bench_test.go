@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package inspect_test
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -49,7 +49,7 @@ func TestBench(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &benched{reaching: &reaching{pods: map[string]bool{}}}
-	got, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, false)
+	got, err := inspect.BenchNetwork(t.Context(), inv, b, nil, time.Second, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,14 +68,24 @@ func TestBench(t *testing.T) {
 	if got.From != "w-1" || got.To != "w-2" || len(got.Paths) != 6 || !slices.Equal(b.ended, []string{"cp-1", "w-2"}) {
 		t.Errorf("measured %+v, and ended what was created on %v", got, b.ended)
 	}
-	if got, err = cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "cp-1"}, time.Second, false); err != nil || len(got.Paths) != 4 {
+	if got, err = inspect.BenchNetwork(t.Context(), inv, b, []string{"cp-1", "cp-1"}, time.Second, false); err != nil || len(got.Paths) != 4 {
 		t.Errorf("within one node: %+v, %v", got, err)
 	}
-	if _, err := cluster.BenchWith(t.Context(), inv, b, []string{"cp-1", "w-9"}, time.Second, false); err == nil {
+	if _, err := inspect.BenchNetwork(t.Context(), inv, b, []string{"cp-1", "w-9"}, time.Second, false); err == nil {
 		t.Error("measured to an unknown node")
 	}
 	b.broken, b.ended = errors.New("no pod starts here"), nil
-	if _, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, false); err == nil || len(b.ended) != 2 {
+	if _, err := inspect.BenchNetwork(t.Context(), inv, b, nil, time.Second, false); err == nil || len(b.ended) != 2 {
 		t.Errorf("after a failure, %v is ended, and the error is %v", b.ended, err)
 	}
 }
+
+const file = `apiVersion: muster/v1
+cluster: demo
+kubernetes: 1.36.3
+api: {endpoint: "192.0.2.1:6443"}
+hosts:
+- {name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}
+- {name: w-1, address: 192.0.2.2, roles: [worker]}
+- {name: w-2, address: 192.0.2.3, roles: [worker]}
+`

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package inspect_test
 
 import (
 	"context"
@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 )
@@ -84,7 +84,7 @@ func TestConnectivity(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &reaching{pods: map[string]bool{}, errs: map[string]error{"cp-1": errors.New("no answer within 15s"), "w-3": hostconn.ErrOtherRelease}}
-	report, err := cluster.ConnectivityWith(t.Context(), inv, r, nil, 0, false)
+	report, err := inspect.TestConnectivity(t.Context(), inv, r, nil, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestConnectivity(t *testing.T) {
 	if r.server != "cp-2" || len(r.pods) > 0 || len(report.Nodes) != 2 || report.Nodes[0].Pods.Of != 1 {
 		t.Errorf("the Service is on %q, pods are left on %v, and %+v", r.server, r.pods, report.Nodes)
 	}
-	if _, err := cluster.ConnectivityWith(t.Context(), inv, r, []string{"w-9"}, 0, false); err == nil {
+	if _, err := inspect.TestConnectivity(t.Context(), inv, r, []string{"w-9"}, 0, false); err == nil {
 		t.Error("connections of an unknown node were tested")
 	}
 }
@@ -110,18 +110,18 @@ func TestTestPodsInTheUnderlay(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &benched{reaching: &reaching{pods: map[string]bool{}}}
-	if _, err := cluster.ConnectivityWith(t.Context(), inv, b, nil, 0, true); err == nil || len(b.used) > 0 {
+	if _, err := inspect.TestConnectivity(t.Context(), inv, b, nil, 0, true); err == nil || len(b.used) > 0 {
 		t.Errorf("in a cluster with flannel, %d pods were started: %v", len(b.used), err)
 	}
 	inv.Network.CNI, inv.Network.Underlay = inventory.UnderlayCNI, inventory.Underlay{}
 	for cni, want := range map[string][]connectivity.Reservation{"flannel": {"", "", ""}, "underlay": {"r0", "r1", "r2"}} {
 		b.used = nil
-		report, err := cluster.ConnectivityWith(t.Context(), inv, b, nil, 0, cni == "underlay")
+		report, err := inspect.TestConnectivity(t.Context(), inv, b, nil, 0, cni == "underlay")
 		if slices.Sort(b.used); err != nil || !slices.Equal(b.used, want) || report.CNI != cni || report.UnderlayUntested != (cni == "flannel") {
 			t.Errorf("%s: pods had %q, and the report is %+v: %v", cni, b.used, report, err)
 		}
 		b.used = nil
-		bench, err := cluster.BenchWith(t.Context(), inv, b, nil, time.Second, cni == "underlay")
+		bench, err := inspect.BenchNetwork(t.Context(), inv, b, nil, time.Second, cni == "underlay")
 		if err != nil || !slices.Equal(b.used, want) || bench.CNI != cni {
 			t.Errorf("%s: pods had %q, and %s was measured: %v", cni, b.used, bench.CNI, err)
 		}

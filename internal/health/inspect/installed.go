@@ -60,7 +60,7 @@ func unitsOn(ctx context.Context, r query.Runner, host string, names []string) (
 	return all, nil
 }
 
-// Journal returns the last lines that a unit has logged on a host.
+// Journal returns the last lines that a unit has logged on a host. For a timer they are those of its service.
 func (c *Cluster) Journal(ctx context.Context, host, unit string, lines int) (string, error) {
 	if name, ok := strings.CutSuffix(unit, ".timer"); ok {
 		unit = name + ".service"

@@ -13,7 +13,9 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// InPod runs a program of a pod's host in the network of the pod, and copies its output to out.
+// InPod runs a program of a pod's host in the network of the pod, and copies its output to out. The
+// end of what it writes to its standard error is written to errOut when it has ended. Without a
+// program, InPod writes the pod's packets in the format of pcap, until ctx ends.
 func (c *Cluster) InPod(ctx context.Context, namespace, name string, out, errOut io.Writer, argv ...string) error {
 	pod, err := runningPod(ctx, newReader(ctx, c.Inventory, c.Pool), namespace, name)
 	if err != nil {

@@ -24,13 +24,14 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// API returns a reader of the cluster's objects, with the administrator's rights.
+// API returns a reader of the cluster's objects, with the administrator's rights. It waits for the first control
+// plane that can be reached.
 func (c *Cluster) API(ctx context.Context) objects.Getter { return newReader(ctx, c.Inventory, c.Pool) }
 
 // Container names a container of a pod.
 type Container struct{ Namespace, Pod, Name string }
 
-// PodLog returns the last lines of a container, each after its time.
+// PodLog returns the last lines of a container, each after its time. With previous they are those before its last restart.
 func (c *Cluster) PodLog(ctx context.Context, of Container, lines int, previous bool) (string, error) {
 	query := url.Values{"container": {of.Name}, "tailLines": {strconv.Itoa(lines)}, "timestamps": {"true"}, "previous": {strconv.FormatBool(previous)}}
 	out, err := c.API(ctx).Get(ctx, kube.Object(kube.Pods, of.Namespace, of.Pod)+"/log?"+query.Encode())
@@ -49,7 +50,8 @@ const (
 		`done 2>/dev/null <$p/environ; done; true`
 )
 
-// Shell starts a shell in a container.
+// Shell starts a shell in a container. It is `kubectl exec` on a control plane whose API server answers, so the
+// administrator's key stays there, and the audit log has the request. The caller closes it, also after the end of ctx.
 func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (remote.Terminal, error) {
 	host, err := query.First(ctx, newReader(ctx, c.Inventory, c.Pool).control, func(ctx context.Context, host string) (string, error) {
 		_, err := query.Get(ctx, c.Inventory, []string{host}, c.Pool, kubernetes.ServingPath)

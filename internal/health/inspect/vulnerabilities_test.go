@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster_test
+package inspect_test
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/goprogram"
 	"github.com/muster-project/muster/internal/goprogram/vulnerability/vulnerabilitytest"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -44,9 +44,9 @@ func program(path, version string) goprogram.Program {
 func TestVulnerabilities(t *testing.T) {
 	const runc, bridge = "/opt/muster/bin/runc", "/opt/cni/bin/bridge"
 	database := vulnerabilitytest.Database(t)
-	find := func(hosts listed, b bundled, names ...string) cluster.Vulnerabilities {
+	find := func(hosts listed, b bundled, names ...string) inspect.Vulnerabilities {
 		t.Helper()
-		v, err := cluster.VulnerabilitiesWith(t.Context(), hosts, b, cluster.Vulnerabilities{Cluster: "demo"}, database, names)
+		v, err := inspect.FindVulnerabilities(t.Context(), hosts, b, inspect.Vulnerabilities{Cluster: "demo"}, database, names)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
@@ -17,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -129,4 +131,10 @@ func Unlisted(inv inventory.Inventory, nodes map[string]diagnose.Node, members [
 		_, listed := inv.Host(name)
 		return listed || slices.ContainsFunc(inv.Pools, func(p inventory.Pool) bool { return slices.Contains(p.Pending, name) })
 	})
+}
+
+// Revocations returns the machines that have left the cluster, and the people, whose certificates
+// are refused, from the first of the named control planes that answers.
+func Revocations(ctx context.Context, inv inventory.Inventory, control []string, r Runner) ([]pki.Revocation, error) {
+	return addons.ListRevocations("", FromAny(ctx, inv, control, r))
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/internal/daemon/renewal"
@@ -76,4 +77,21 @@ func Certificates(ctx context.Context, r Runner, host string) (renewal.Report, e
 	report := renewal.Report{Certificates: []renewal.Certificate{}}
 	err := FromNode(ctx, r, host, "certificates", &report)
 	return report, err
+}
+
+// Shell returns a Runner that neither uploads muster-node nor locks a host.
+func Shell(p *hostconn.Pool) Runner { return struct{ Runner }{p} }
+
+// Involved adds the hosts that have to answer for the named ones to be planned or tested. No names means all hosts.
+func Involved(inv inventory.Inventory, hosts []string) []string {
+	if len(hosts) == 0 {
+		return inv.Names()
+	}
+	members := inventory.Names(inv.WithRole(inventory.Etcd))
+	if !slices.ContainsFunc(hosts, func(name string) bool { return slices.Contains(members, name) }) {
+		members = nil
+	}
+	all := slices.Concat(hosts, members, inv.ControlPlanes())
+	slices.Sort(all)
+	return slices.Compact(all)
 }

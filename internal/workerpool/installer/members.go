@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/cluster"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -99,7 +101,7 @@ func (s *session) check(ctx context.Context) (err error) {
 	if s.state, err = s.TryPorts(ctx, s.state, s.hosts...); err != nil {
 		return err
 	}
-	for _, f := range s.Findings(s.state, s.hosts, nil) {
+	for _, f := range s.state.Findings(s.Inventory, s.hosts, nil) {
 		if f.Severity == preflight.Error {
 			s.fail(f.Host, fmt.Errorf("check %s: %s: %s", f.Check, f.Measured, f.Remedy))
 		}
@@ -126,16 +128,16 @@ func (s *session) install(ctx context.Context) error {
 func (s *session) probe(ctx context.Context) error {
 	pending, deadline := slices.Clone(s.hosts), time.Now().Add(s.in.ProbeTimeout)
 	return poll.Until(ctx, func(ctx context.Context) (bool, error) {
-		problems, err := s.Probe(ctx, pending, s.in.Self)
+		found, err := health.Probe(ctx, s.Inventory, query.ReadOnly{Pool: s.Pool}, pending, s.in.Self)
 		if err != nil {
 			return false, err
 		}
-		pending = slices.DeleteFunc(pending, func(name string) bool { return len(problems[name]) == 0 })
+		pending = slices.DeleteFunc(pending, func(name string) bool { return len(health.Errors(found[name])) == 0 })
 		if time.Now().Before(deadline) {
 			return len(pending) == 0, nil
 		}
 		for _, name := range pending {
-			s.fail(name, errors.New(problems[name][0].Says))
+			s.fail(name, errors.New(health.Errors(found[name])[0].Says))
 		}
 		return true, nil
 	})

@@ -309,7 +309,7 @@ func TestLoadingMembersCancelsNoLogin(t *testing.T) {
 			return w.Dial(ctx, network, address)
 		}
 		c.LoadMembers(t.Context())
-		_, err := c.Pool.Link(t.Context(), c.ControlPlanes()[1])
+		_, err := c.Pool.Link(t.Context(), c.Inventory.ControlPlanes()[1])
 		must(t, err)
 	})
 }

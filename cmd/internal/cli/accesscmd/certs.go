@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/daemon/renewal"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/templates"
 )
@@ -33,7 +34,7 @@ func NewCertsCommand() *cobra.Command {
 type CertsReport struct {
 	Schema  string                     `json:"schema"`
 	Cluster string                     `json:"cluster"`
-	Hosts   []cluster.HostCertificates `json:"hosts"`
+	Hosts   []inspect.HostCertificates `json:"hosts"`
 	// Rotation is how far a replacement of the CAs is; it is missing without one, and if only
 	// some hosts were asked.
 	Rotation *cluster.RotationStatus `json:"rotation,omitempty"`
@@ -62,7 +63,7 @@ func (o *certsStatusOptions) run(ctx context.Context, c *session.Session, args [
 	if err != nil {
 		return err
 	}
-	all := c.Certificates(ctx, hosts)
+	all := c.Inspect().Certificates(ctx, hosts)
 	var rotation *cluster.RotationStatus
 	if len(args) == 0 {
 		rotation = cluster.RotationOf(all)
@@ -89,7 +90,7 @@ func printRotation(out io.Writer, r *cluster.RotationStatus) error {
 
 // NotRenewed returns an error if a host has certificates that are late, or did not list
 // them.
-func NotRenewed(all []cluster.HostCertificates, now time.Time) error {
+func NotRenewed(all []inspect.HostCertificates, now time.Time) error {
 	var late, unknown []string
 	for _, h := range all {
 		if h.Problem != "" {
@@ -109,7 +110,7 @@ func NotRenewed(all []cluster.HostCertificates, now time.Time) error {
 }
 
 // printCertificates prints two lines for each certificate, the second with its names.
-func printCertificates(out io.Writer, all []cluster.HostCertificates, now time.Time) error {
+func printCertificates(out io.Writer, all []inspect.HostCertificates, now time.Time) error {
 	rows, names := [][4]string{{"HOST", "CERTIFICATE", "CA", "LEFT"}}, []string{""}
 	var below strings.Builder
 	for _, h := range all {
@@ -142,7 +143,7 @@ func printCertificates(out io.Writer, all []cluster.HostCertificates, now time.T
 }
 
 // certificateProblems returns why certificates of a host are not known or not renewed.
-func certificateProblems(h cluster.HostCertificates) string {
+func certificateProblems(h inspect.HostCertificates) string {
 	text := ""
 	if h.Problem != "" {
 		text = "\n" + prose.Wrap("", h.Host+": "+h.Problem)

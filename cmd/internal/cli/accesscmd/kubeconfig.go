@@ -60,7 +60,7 @@ func (o *kubeconfigOptions) run(ctx context.Context, c *session.Session, _ []str
 	case !o.print:
 		return c.LogIn(ctx, o.kube)
 	}
-	entry, err := c.Credentials(ctx, "", cmp.Or(o.kube.Context, c.Inventory.Cluster))
+	entry, err := c.Access().Credentials(ctx, "", cmp.Or(o.kube.Context, c.Inventory.Cluster))
 	if err != nil {
 		return err
 	}

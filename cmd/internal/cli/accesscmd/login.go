@@ -80,7 +80,7 @@ func (l *loginFlags) check(cmd *cobra.Command, k cluster.Kubeconfig) error {
 // logInPerson prints a kubeconfig for a person, or adds the login to a file that is named.
 func logInPerson(ctx context.Context, c *session.Session, k cluster.Kubeconfig, l loginFlags) error {
 	name := cmp.Or(k.Context, l.user+"@"+c.Inventory.Cluster)
-	entry, err := c.Login(ctx, name, l.request, l.csr)
+	entry, err := c.Access().Login(ctx, name, l.request, l.csr)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func logInPerson(ctx context.Context, c *session.Session, k cluster.Kubeconfig, 
 // logInByOIDC prints a kubeconfig for all people of the provider, or adds it to a file that
 // is named.
 func logInByOIDC(ctx context.Context, c *session.Session, k cluster.Kubeconfig) error {
-	entry, err := c.OIDC(ctx, cmp.Or(k.Context, "oidc@"+c.Inventory.Cluster))
+	entry, err := c.Access().OIDC(ctx, cmp.Or(k.Context, "oidc@"+c.Inventory.Cluster))
 	if err != nil {
 		return err
 	}

@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/access"
 )
 
 // LoginsReport is what `muster certs logins -o json` prints.
 type LoginsReport struct {
-	Schema  string          `json:"schema"`
-	Cluster string          `json:"cluster"`
-	Logins  []cluster.Login `json:"logins"`
+	Schema  string         `json:"schema"`
+	Cluster string         `json:"cluster"`
+	Logins  []access.Login `json:"logins"`
 }
 
 type loginsOptions struct{ session.Flags }
@@ -48,7 +48,7 @@ func (o *loginsOptions) run(ctx context.Context, c *session.Session, _ []string)
 	if _, err := c.Running(ctx); err != nil {
 		return err
 	}
-	all, err := c.Logins(ctx)
+	all, err := c.Access().Logins(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (o *loginsOptions) run(ctx context.Context, c *session.Session, _ []string)
 	return printLogins(c.Out, all, time.Now())
 }
 
-func printLogins(out io.Writer, all []cluster.Login, now time.Time) error {
+func printLogins(out io.Writer, all []access.Login, now time.Time) error {
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "ID\tUSER\tISSUED\tLEFT\tGROUPS")
 	for _, l := range all {

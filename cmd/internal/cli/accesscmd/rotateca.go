@@ -97,7 +97,7 @@ func explainRotation(ctx context.Context, c *session.Session, r cluster.Rotation
 			"  muster kubeconfig --user NAME --group GROUP    # those of other people\n" +
 			"and end the trust in the former CA:\n" +
 			"  muster certs rotate-ca --until drop")
-		if people := c.CertificateUsers(ctx); len(people) > 0 {
+		if people := c.Access().CertificateUsers(ctx); len(people) > 0 {
 			c.Say("These people log in with certificates: %s.", strings.Join(people, ", "))
 		}
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/health/inspect"
 )
 
 // NewSecretsCommand returns the command secrets.
@@ -44,17 +44,17 @@ func (o *secretsStatusOptions) run(ctx context.Context, c *session.Session, _ []
 	if err != nil {
 		return err
 	}
-	keys := c.Keys(ctx, have)
+	keys := c.Inspect().Keys(ctx, have.Facts)
 	if o.Output.Structured() {
 		return console.Encode(c.Out, o.Output, struct {
 			Schema string `json:"schema"`
-			cluster.KeyStatus
+			inspect.KeyStatus
 		}{"muster/secrets/v1", keys})
 	}
 	return printKeys(c.Out, keys)
 }
 
-func printKeys(out io.Writer, keys cluster.KeyStatus) error {
+func printKeys(out io.Writer, keys inspect.KeyStatus) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "HOST\tKEYS\tIN USE")
 	for _, k := range keys.ControlPlanes {

@@ -73,7 +73,7 @@ func (o *imagesPushOptions) run(ctx context.Context, c *session.Session, args []
 	if o.push.name != "" && len(args) > 1 {
 		return fmt.Errorf("--name is for one image, and there are %d arguments", len(args))
 	}
-	r, err := c.Images(ctx)
+	r, err := c.Access().Registry(ctx)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func newImagesListCommand() *cobra.Command {
 }
 
 func (o *imagesListOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	r, err := c.Images(ctx)
+	r, err := c.Access().Registry(ctx)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func newImagesRemoveCommand() *cobra.Command {
 }
 
 func (o *imagesRemoveOptions) run(ctx context.Context, c *session.Session, names []string) error {
-	r, err := c.Images(ctx)
+	r, err := c.Access().Registry(ctx)
 	if err != nil {
 		return err
 	}

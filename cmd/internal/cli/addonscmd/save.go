@@ -16,7 +16,6 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/imagelist"
 	"github.com/muster-project/muster/internal/bundle"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/image"
 	"github.com/muster-project/muster/internal/image/imagearchive"
 	"github.com/muster-project/muster/internal/inventoryfile"
@@ -73,7 +72,7 @@ func (o *imagesSaveOptions) run(ctx context.Context, s console.Streams, more []s
 		return console.PrintLines(s.Out, names)
 	}
 	if len(o.architectures) == 0 {
-		if o.architectures, err = hostArchitectures(ctx, s, inv); err != nil {
+		if o.architectures, err = session.Architectures(ctx, s, inv); err != nil {
 			return fmt.Errorf("read the architectures of the hosts: %w; name them with --arch instead", err)
 		}
 	}
@@ -106,16 +105,6 @@ func (o *imagesSaveOptions) list(ctx context.Context, inv inventory.Inventory, m
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
-}
-
-func hostArchitectures(ctx context.Context, s console.Streams, inv inventory.Inventory) ([]string, error) {
-	login, err := session.SSHOptions(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	hosts := hostconn.Pool{Inventory: inv, Guest: true, SSH: login}
-	defer hosts.Close()
-	return hosts.Architectures(ctx)
 }
 
 // save replaces the archive only when the new one is complete.

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/cmdline"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -55,7 +56,7 @@ func NewBackupListCommand(name string) *cobra.Command {
 }
 
 func (o *backupListOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	all, unreadable, failed := c.Backups(ctx)
+	all, unreadable, failed := c.Backups().List(ctx)
 	for _, problem := range unreadable {
 		c.Notef("%s", problem)
 	}
@@ -166,7 +167,7 @@ func (o *backupDownloadOptions) run(ctx context.Context, c *session.Session, arg
 	if err != nil {
 		return err
 	}
-	all, _, failed := c.Backups(ctx)
+	all, _, failed := c.Backups().List(ctx)
 	// While all control planes answer, the newest backup is on one of them, whatever another host claims.
 	original := failed == nil && slices.ContainsFunc(all, func(b cluster.Backup) bool { return b.Restorable && !b.IsReplica() })
 	for _, b := range all {
@@ -187,7 +188,7 @@ func (o *backupDownloadOptions) complete(cmd *cobra.Command, _ []string, _ strin
 	defer cancel()
 	if c, err := cluster.Open(o.File, cluster.Options{Guest: true, Need: cluster.NeedNothing}); err == nil {
 		defer c.Close()
-		all, _, _ := c.Backups(ctx)
+		all, _, _ := (&backups.Cluster{Inventory: c.Inventory, Pool: c.Pool}).List(ctx)
 		for _, b := range all {
 			names = append(names, strings.TrimSuffix(b.Backup.Name, ".backup"))
 		}
@@ -197,7 +198,7 @@ func (o *backupDownloadOptions) complete(cmd *cobra.Command, _ []string, _ strin
 
 // download saves a backup in a directory.
 func download(ctx context.Context, c *session.Session, b cluster.Backup, dir string, keys []age.Identity) error {
-	saved, err := c.SaveBackup(ctx, b, dir, keys)
+	saved, err := c.Backups().Save(ctx, b, dir, keys)
 	if err != nil {
 		return err
 	}
@@ -212,7 +213,7 @@ func download(ctx context.Context, c *session.Session, b cluster.Backup, dir str
 // readKeys returns the named private keys or the default ones, and the SSH keys of the inventory.
 func readKeys(ctx context.Context, c *cluster.Cluster, paths []string) ([]age.Identity, error) {
 	keys, err := session.ReadKeys(ctx, paths)
-	return c.WithLoginKeys(keys), err
+	return backups.WithLoginKeys(c.Inventory, c.Options.SSH.Home, keys), err
 }
 
 // requireKeys is readKeys for a command that needs one.

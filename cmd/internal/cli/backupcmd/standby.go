@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -80,7 +81,7 @@ func newStandbyStatusCommand() *cobra.Command {
 }
 
 func (o *standbyStatusOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	if err := c.Validate(cluster.Standby{}); err != nil {
+	if err := cluster.Validate(c.Inventory, cluster.Standby{}); err != nil {
 		return err
 	}
 	return printStandby(ctx, c, o.Output)
@@ -98,12 +99,12 @@ type standbyStatus struct {
 	// Staged reports whether all programs and images are there.
 	Staged   bool             `json:"staged"`
 	Problems []string         `json:"problems"`
-	Hosts    []cluster.Copies `json:"hosts"`
+	Hosts    []backups.Copies `json:"hosts"`
 }
 
 func printStandby(ctx context.Context, c *session.Session, output console.Format) error {
-	hosts, _ := c.Copies(ctx) // each host has its own problem
-	missing := c.Missing(ctx)
+	hosts, _ := c.Backups().Copies(ctx) // each host has its own problem
+	missing := c.CheckStandby(ctx)
 	st := judgeStandby(c.Inventory, c.File, hosts, missing, time.Now())
 	var err error
 	if output.Structured() {
@@ -119,10 +120,10 @@ func printStandby(ctx context.Context, c *session.Session, output console.Format
 
 // judgeStandby returns the state of a second site, whose inventory is in file. missing says
 // which programs and images are not there.
-func judgeStandby(inv inventory.Inventory, file string, hosts []cluster.Copies, missing []string, now time.Time) standbyStatus {
+func judgeStandby(inv inventory.Inventory, file string, hosts []backups.Copies, missing []string, now time.Time) standbyStatus {
 	name := inv.Cluster
 	st := standbyStatus{Schema: "muster/standby-status/v1", Cluster: name, Staged: len(missing) == 0, Problems: append([]string{}, missing...), Hosts: hosts}
-	if b := cluster.Newest(hosts); b != nil {
+	if b := backups.NewestCopy(hosts); b != nil {
 		st.Created, st.AgeSeconds = &b.Created, now.Sub(b.Created).Round(time.Second).Seconds()
 		if cluster.LaterMinor(b.Kubernetes, inv.Kubernetes) {
 			st.Problems = append(st.Problems, fmt.Sprintf("the newest copy is of Kubernetes %s, and %s has %s, which cannot read it: write `kubernetes: %[1]s` there, and run `muster standby setup -f %[2]s`",
@@ -204,7 +205,7 @@ func newStandbyTestCommand() *cobra.Command {
 }
 
 func (o *standbyTestOptions) run(ctx context.Context, c *session.Session, _ []string) error {
-	if err := c.Validate(cluster.Standby{}); err != nil {
+	if err := cluster.Validate(c.Inventory, cluster.Standby{}); err != nil {
 		return err
 	}
 	return testStandby(ctx, c, o.keys)
@@ -215,17 +216,17 @@ func testStandby(ctx context.Context, c *session.Session, keys []string) error {
 	if err != nil {
 		return err
 	}
-	hosts, err := c.Copies(ctx)
+	hosts, err := c.Backups().Copies(ctx)
 	errs := []error{err}
 	for _, h := range hosts {
-		b := cluster.Newest([]cluster.Copies{h})
+		b := backups.NewestCopy([]backups.Copies{h})
 		if b == nil {
 			if h.Problem == "" {
 				errs = append(errs, fmt.Errorf("%s has no backup that can be restored: %s", h.Host, strings.Join(h.Problems(time.Now()), "; ")))
 			}
 			continue
 		}
-		test, err := c.TestCopy(ctx, *b, identities)
+		test, err := c.Backups().TestCopy(ctx, *b, identities)
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -64,11 +64,12 @@ func (o *maintenanceOptions) run(ctx context.Context, c *session.Session, args [
 		return nil
 	}
 	c.Say("%s can be turned off; afterwards `muster maintenance %[1]s off` returns it to the cluster", host)
+	c.LeaveOut = cluster.Absent
 	have, err := c.Observe(ctx, host) // others may have failed meanwhile
 	if err != nil {
 		return err
 	}
-	tolerates, err := c.WhileOff(have, host)
+	tolerates, err := have.WhileOff(c.Inventory, host)
 	if tolerates != "" {
 		c.Say("%s", tolerates)
 	}

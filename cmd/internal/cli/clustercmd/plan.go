@@ -57,13 +57,15 @@ func (o *planOptions) run(ctx context.Context, c *session.Session, hosts []strin
 	} else {
 		err = render.Plan(c.Out, f.Report)
 	}
-	c.NoteLosses(f.State, f.Plan)
+	for _, note := range f.Notes {
+		c.Event(note)
+	}
 	switch {
 	case o.to.file == "" || err != nil:
 	case f.Obstacle != nil:
 		c.Warn("the plan was not saved, because it cannot be applied")
 	default:
-		err = savePlan(c, f, o.goal, o.to.file)
+		err = savePlan(c, f, o.to.file)
 	}
 	return errors.Join(err, f.Obstacle, cluster.LeftOut(f.Plan))
 }

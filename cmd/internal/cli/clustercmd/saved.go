@@ -40,8 +40,8 @@ func (o *planOutput) Set(s string) error {
 }
 
 // savePlan writes a forecast to a file.
-func savePlan(c *session.Session, f cluster.Forecast, g cluster.Converge, path string) error {
-	p, err := c.Save(f, g)
+func savePlan(c *session.Session, f cluster.Forecast, path string) error {
+	p, err := f.Saved()
 	if err != nil {
 		return err
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
@@ -67,7 +67,7 @@ func (o *benchNetworkOptions) run(ctx context.Context, c *session.Session, nodes
 	if _, err := c.Hosts(nodes); err != nil {
 		return err
 	}
-	b, err := c.Bench(ctx, nodes, o.each, o.underlay)
+	b, err := c.Inspect().Bench(ctx, nodes, o.each, o.underlay)
 	if err != nil {
 		return errors.Join(err, c.Settle(ctx))
 	}
@@ -83,7 +83,7 @@ func (o *benchNetworkOptions) run(ctx context.Context, c *session.Session, nodes
 }
 
 // printBench prints a row for each path, what is between its ends, and why values are missing.
-func printBench(out io.Writer, b cluster.Bench) error {
+func printBench(out io.Writer, b inspect.Bench) error {
 	t := console.NewTable(out)
 	t.AppendHeader(table.Row{"PATH", "MTU", "THROUGHPUT", "LATENCY", "99%", "REQUESTS"})
 	network := b.CNI

@@ -70,7 +70,7 @@ func (o *testConnectivityOptions) run(ctx context.Context, c *session.Session, h
 	if _, err := c.Hosts(hosts); err != nil {
 		return err
 	}
-	r, err := c.Connectivity(ctx, hosts, o.peers, o.underlay)
+	r, err := c.Inspect().Connectivity(ctx, hosts, o.peers, o.underlay)
 	if err != nil {
 		return errors.Join(err, c.Settle(ctx))
 	}

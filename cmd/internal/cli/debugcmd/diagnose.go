@@ -15,13 +15,13 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -67,7 +67,7 @@ func (o *diagnoseServiceOptions) run(ctx context.Context, c *session.Session, ar
 	if err != nil {
 		return err
 	}
-	to := cluster.WayTo{Namespace: in, Name: name, Hosts: args[1:]}
+	to := inspect.WayTo{Namespace: in, Name: name, Hosts: args[1:]}
 	if o.from != "" {
 		in, name, err := objectName("pod", "", o.from)
 		if err != nil {
@@ -78,7 +78,7 @@ func (o *diagnoseServiceOptions) run(ctx context.Context, c *session.Session, ar
 	if _, err := c.Hosts(to.Hosts); err != nil {
 		return err
 	}
-	r, err := c.Service(ctx, to)
+	r, err := c.Inspect().Service(ctx, to)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (o *diagnoseStuckOptions) run(ctx context.Context, c *session.Session, args
 	if len(args) > 0 && o.namespace != "" {
 		return errors.New("the namespace is named twice: omit --namespace")
 	}
-	r, err := c.Stuck(ctx, append(args, o.namespace)[0])
+	r, err := c.Inspect().Stuck(ctx, append(args, o.namespace)[0])
 	if err != nil {
 		return err
 	}

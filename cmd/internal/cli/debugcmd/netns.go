@@ -43,7 +43,7 @@ func (o *netnsOptions) run(ctx context.Context, c *session.Session, args []strin
 	if err != nil {
 		return err
 	}
-	return c.InPod(ctx, in, name, c.Out, c.Err, args[1:]...)
+	return c.Inspect().InPod(ctx, in, name, c.Out, c.Err, args[1:]...)
 }
 
 type captureOptions struct {
@@ -78,7 +78,7 @@ func (o *captureOptions) run(ctx context.Context, c *session.Session, args []str
 	if console.IsTerminal(out) {
 		return errors.New("a terminal cannot show packets: add `> FILE`, or `| wireshark -k -i -`")
 	}
-	err = c.InPod(ctx, in, name, out, c.Err)
+	err = c.Inspect().InPod(ctx, in, name, out, c.Err)
 	if ctx.Err() != nil {
 		return nil // Ctrl-C is how it ends
 	}

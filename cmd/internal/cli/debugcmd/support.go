@@ -53,7 +53,7 @@ func (o *supportOptions) run(ctx context.Context, c *session.Session, hosts []st
 		return err
 	}
 	begun := time.Now()
-	a, err := c.Support(ctx, hosts)
+	a, err := c.Inspect().Support(ctx, hosts, c.Source, c.Status)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func newEtcdMembersCommand() *cobra.Command {
 }
 
 func (o *etcdOptions) runMembers(ctx context.Context, c *session.Session, _ []string) error {
-	list, err := c.Etcd().Members(ctx)
+	list, err := c.Inspect().Etcd().Members(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func newEtcdWhatIfCommand() *cobra.Command {
 }
 
 func (o *etcdOptions) runWhatIf(ctx context.Context, c *session.Session, hosts []string) error {
-	w, err := c.Etcd().WhatIfRemoved(ctx, hosts[0])
+	w, err := c.Inspect().Etcd().WhatIfRemoved(ctx, hosts[0])
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func newEtcdDefragCommand() *cobra.Command {
 }
 
 func (o *etcdOptions) runDefrag(ctx context.Context, c *session.Session, _ []string) error {
-	change, err := c.Etcd().Defragment(ctx, o.force)
+	change, err := c.Inspect().Etcd().Defragment(ctx, o.force)
 	return errors.Join(err, console.PrintAs(c.Out, o.Output, change, func(out io.Writer, c etcd.Change) error { return console.PrintLines(out, c.Done) }))
 }
 

@@ -37,7 +37,7 @@ func (o *recoverOptions) run(ctx context.Context, c *session.Session, hosts []st
 		return c.ReportLoss(r, nil, err)
 	}
 	c.Say("etcd on %s now runs as a one-member cluster", g.Host)
-	recovery, err := c.Etcd().Recovery(ctx, g.Host)
+	recovery, err := c.Inspect().Etcd().Recovery(ctx, g.Host)
 	if err == nil && recovery.Former != "" {
 		c.Say("a copy of the old data is in %s on %s: delete it when you are sure that nothing is missing", recovery.Former, g.Host)
 	}

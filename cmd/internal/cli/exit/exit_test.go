@@ -17,7 +17,6 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -25,7 +24,7 @@ import (
 )
 
 func TestExitCode(t *testing.T) {
-	on := func(err error) error { return &hostconn.HostError{Host: "w-1", Err: err} }
+	on := func(err error) error { return &cluster.HostError{Host: "w-1", Err: err} }
 	for _, tt := range []struct {
 		err  error
 		want int
@@ -94,7 +93,7 @@ func TestPrintError(t *testing.T) {
 		Evidence: []string{"kubelet.service: enabled=true active=false sub=failed", "kubelet.service: E0101 no cpu MHz"}}
 	plain := &plan.Error{Host: "w-2", Phase: "cert", Step: "directory /etc/kubernetes", Cause: errors.New("read-only file system")}
 	var errOut bytes.Buffer
-	Print(console.Streams{Err: &errOut}, errors.Join(step5, plain, &hostconn.HostError{Host: "w-3", Err: errors.New("gone")}))
+	Print(console.Streams{Err: &errOut}, errors.Join(step5, plain, &cluster.HostError{Host: "w-3", Err: errors.New("gone")}))
 	golden.Equal(t, "errors.golden", errOut.Bytes())
 }
 

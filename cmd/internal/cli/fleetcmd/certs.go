@@ -38,7 +38,7 @@ func newFleetCertsCommand() *cobra.Command {
 
 func (o *fleetCertsOptions) run(ctx context.Context, s console.Streams, paths []string) error {
 	all, err := askAll(ctx, s, &o.fleetFlags, paths, "certificates", session.Visits, func(ctx context.Context, c *cluster.Cluster) (*accesscmd.CertsReport, error) {
-		hosts := c.Certificates(ctx, c.Names())
+		hosts := session.Inspect(c).Certificates(ctx, c.Inventory.Names())
 		return &accesscmd.CertsReport{Schema: "muster/certificates/v1", Cluster: c.Inventory.Cluster, Hosts: hosts, Rotation: cluster.RotationOf(hosts)}, accesscmd.NotRenewed(hosts, time.Now())
 	})
 	if err != nil {

@@ -52,7 +52,7 @@ func (o *fleetCheckOptions) run(ctx context.Context, s console.Streams, paths []
 		if err != nil {
 			return nil, err
 		}
-		err = have.Unreachable(c.Names()...)
+		err = have.Unreachable(c.Inventory.Names()...)
 		if n := preflight.Errors(findings); n > 0 {
 			err = errors.Join(err, reported(&exit.PreflightError{Errors: n}))
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
 )
@@ -149,7 +148,7 @@ func (o *fleetExecOptions) exec(ctx context.Context, s console.Streams, clusters
 		for _, h := range a.Value.Hosts {
 			if h.err != nil {
 				failed.add(a.Name+"/"+h.Host, h.err, false)
-				all[i].Err = errors.Join(all[i].Err, &hostconn.HostError{Host: h.Host, Err: h.err})
+				all[i].Err = errors.Join(all[i].Err, &cluster.HostError{Host: h.Host, Err: h.err})
 			}
 		}
 	}
@@ -166,15 +165,15 @@ func (o *fleetExecOptions) execIn(ctx context.Context, s console.Streams, one *c
 	for i, name := range names {
 		result.Hosts[i] = hostExecJSON{Host: name, ExitCode: -1}
 	}
-	fleet.Each(ctx, len(names), hostconn.DefaultAtOnce, func(i int) {
+	fleet.Each(ctx, len(names), cluster.DefaultAtOnce, func(i int) {
 		h := &result.Hosts[i]
 		if o.output.Structured() {
 			var kept beginning
-			h.err = one.Exec(ctx, h.Host, o.input, &kept, o.command...)
+			h.err = session.Inspect(one).Exec(ctx, h.Host, o.input, &kept, o.command...)
 			h.Output = string(kept.text)
 		} else {
 			lines := &lineWriter{out: s.Out, prefix: one.Inventory.Cluster + "/" + h.Host + " | "}
-			h.err = errors.Join(one.Exec(ctx, h.Host, o.input, lines, o.command...), lines.flush())
+			h.err = errors.Join(session.Inspect(one).Exec(ctx, h.Host, o.input, lines, o.command...), lines.flush())
 		}
 		var exit *remote.ExitError
 		switch {

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/fleet"
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
@@ -78,7 +79,7 @@ func TestFleetReports(t *testing.T) {
 		},
 		"apply": func(out io.Writer) error { return printOutcome(out, outcome) },
 		"certs": func(out io.Writer) error {
-			return printFleetCerts(out, []fleet.Answer[accesscmd.CertsReport]{answered("berlin-edge-0017", accesscmd.CertsReport{Hosts: []cluster.HostCertificates{
+			return printFleetCerts(out, []fleet.Answer[accesscmd.CertsReport]{answered("berlin-edge-0017", accesscmd.CertsReport{Hosts: []inspect.HostCertificates{
 				{Host: "cp-1", Report: renewal.Report{Certificates: []renewal.Certificate{certificate("ca", renewal.None, 3000), certificate("apiserver", renewal.Muster, 100)}}},
 				{Host: "w-1", Report: renewal.Report{Certificates: []renewal.Certificate{certificate("node-client", renewal.Muster, 3)}}},
 			}}, nil), {Cluster: member("rome")}})

@@ -17,6 +17,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/ui"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/backups"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/inventory"
 )
@@ -67,10 +69,11 @@ func (o *uiOptions) run(ctx context.Context, s console.Streams, paths []string) 
 		},
 		Open: func(c fleet.Cluster) (ui.Cluster, func(), error) {
 			opened, err := cluster.New(c.File, c.Inventory, c.Source, options)
-			if err == nil {
-				members.load(ctx, opened)
+			if err != nil {
+				return nil, nil, err
 			}
-			return opened, func() { opened.Close() }, err
+			members.load(ctx, opened)
+			return shownCluster{session.Inspect(opened), opened}, func() { opened.Close() }, nil
 		},
 		Link: func(url string) { fmt.Fprintln(s.Out, url) },
 	})
@@ -97,4 +100,18 @@ func (l *lastMembers) addTo(all []fleet.Cluster) {
 			all[i].Inventory.Hosts = slices.Concat(c.Inventory.Hosts, l.byFile[c.File])
 		}
 	}
+}
+
+// shownCluster implements ui.Cluster.
+type shownCluster struct {
+	*inspect.Cluster
+	opened *cluster.Cluster
+}
+
+func (c shownCluster) Status(ctx context.Context) (cluster.Status, error) {
+	return c.opened.Status(ctx)
+}
+
+func (c shownCluster) Backups(ctx context.Context) (all []cluster.Backup, unreadable []string, err error) {
+	return (&backups.Cluster{Inventory: c.Inventory, Pool: c.Pool}).List(ctx)
 }

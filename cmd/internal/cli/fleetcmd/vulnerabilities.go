@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/cli/statuscmd"
 	"github.com/muster-project/muster/fleet"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -43,8 +44,8 @@ func newFleetVulnerabilitiesCommand() *cobra.Command {
 }
 
 func (o *fleetVulnerabilitiesOptions) run(ctx context.Context, s console.Streams, paths []string) error {
-	all, err := askAll(ctx, s, &o.fleetFlags, paths, "vulnerabilities", session.Visits, func(ctx context.Context, c *cluster.Cluster) (*cluster.Vulnerabilities, error) {
-		v, err := c.Vulnerabilities(ctx, o.database, c.Names())
+	all, err := askAll(ctx, s, &o.fleetFlags, paths, "vulnerabilities", session.Visits, func(ctx context.Context, c *cluster.Cluster) (*inspect.Vulnerabilities, error) {
+		v, err := session.Inspect(c).Vulnerabilities(ctx, o.database, c.Inventory.Names())
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +58,7 @@ func (o *fleetVulnerabilitiesOptions) run(ctx context.Context, s console.Streams
 }
 
 // printFleetVulnerabilities prints a row for each cluster, and then the clusters of each vulnerability.
-func printFleetVulnerabilities(out io.Writer, all []fleet.Answer[cluster.Vulnerabilities]) error {
+func printFleetVulnerabilities(out io.Writer, all []fleet.Answer[inspect.Vulnerabilities]) error {
 	t := console.NewTable(out)
 	t.AppendHeader(table.Row{"CLUSTER", "VULNERABILITIES", "REMOVED BY APPLY", "UNKNOWN HOSTS"})
 	clusters := make(map[string][]string) // by vulnerability
@@ -72,7 +73,7 @@ func printFleetVulnerabilities(out io.Writer, all []fleet.Answer[cluster.Vulnera
 				title := v.ID + " (" + v.Summary + ")"
 				found[v.ID], clusters[title] = true, append(clusters[title], a.Name)
 			}
-			if slices.ContainsFunc(v.Programs, func(p cluster.VulnerableProgram) bool { return p.Bundle != cluster.BundleFixed }) {
+			if slices.ContainsFunc(v.Programs, func(p inspect.VulnerableProgram) bool { return p.Bundle != inspect.BundleFixed }) {
 				stay[v.ID] = true
 			}
 		}

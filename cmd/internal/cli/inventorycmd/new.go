@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/cmd/internal/machines"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/internal/inventoryfile/draft"
 	"github.com/muster-project/muster/internal/inventoryfile/importer"
@@ -103,7 +103,7 @@ func newHosts(args []string, key, bastion string) ([]inventory.Host, error) {
 }
 
 // lookAt connects to machines and drafts their inventory.
-func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, cluster string) (*draft.Draft, error) {
+func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, name string) (*draft.Draft, error) {
 	options, err := session.SSHOptions(ctx, s)
 	if err != nil {
 		return nil, err
@@ -121,12 +121,12 @@ func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, clus
 	errs := side(hosts, func(h inventory.Host) error {
 		c, err := ssh.Dial(ctx, h, options)
 		if err != nil {
-			return &hostconn.HostError{Host: h.Name, Err: err}
+			return &cluster.HostError{Host: h.Name, Err: err}
 		}
 		defer c.Close()
 		m, err := machines.Read(ctx, machines.Login{User: h.SSH.User, Host: h.SSH.Host, Port: h.SSH.Port}, c)
 		if err != nil {
-			return &hostconn.HostError{Host: h.Name, Err: err}
+			return &cluster.HostError{Host: h.Name, Err: err}
 		}
 		all[index[h.Name]] = m
 		return nil
@@ -134,7 +134,7 @@ func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, clus
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return machines.Draft(cluster, all), nil
+	return machines.Draft(name, all), nil
 }
 
 type inventoryImportOptions struct{ file string }

@@ -16,7 +16,6 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/inventoryfile"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
@@ -47,7 +46,7 @@ func (o *sshSetupOptions) run(ctx context.Context, s console.Streams, names []st
 	if err != nil {
 		return err
 	}
-	if err := (&cluster.Cluster{Inventory: inv}).Validate(cluster.Converge{Hosts: names}); err != nil {
+	if err := cluster.Validate(inv, cluster.Converge{Hosts: names}); err != nil {
 		return err
 	}
 	hosts := inv.Hosts
@@ -85,7 +84,7 @@ func (s sshSetup) run(ctx context.Context, hosts []inventory.Host) error {
 		case errors.As(err, &auth) && auth.TakesPassword() && !auth.Bastion:
 			closed = append(closed, hosts[i])
 		default:
-			others = append(others, &hostconn.HostError{Host: hosts[i].Name, Err: err})
+			others = append(others, &cluster.HostError{Host: hosts[i].Name, Err: err})
 		}
 	}
 	return errors.Join(append(others, s.install(ctx, closed))...)
@@ -153,7 +152,7 @@ func (s sshSetup) install(ctx context.Context, hosts []inventory.Host) error {
 		for _, h := range hosts {
 			line, made, err := ssh.PublicKey(ctx, h, s.options)
 			if err != nil {
-				return &hostconn.HostError{Host: h.Name, Err: err}
+				return &cluster.HostError{Host: h.Name, Err: err}
 			}
 			if made != "" {
 				fmt.Fprintf(s.Out, "made the key %s\n", made)
@@ -181,7 +180,7 @@ func (s sshSetup) install(ctx context.Context, hosts []inventory.Host) error {
 				fmt.Fprintf(s.Err, "%s: the password was refused\n", hosts[i].Name)
 				again = append(again, hosts[i])
 			default:
-				done = append(done, &hostconn.HostError{Host: hosts[i].Name, Err: err})
+				done = append(done, &cluster.HostError{Host: hosts[i].Name, Err: err})
 			}
 		}
 		hosts = again

@@ -13,14 +13,13 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/plan/history"
 )
 
 // Report says what a run came to.
-func Report(s console.Streams, r plan.Report, sent hostconn.Transfers) error {
+func Report(s console.Streams, r plan.Report, sent cluster.Transfers) error {
 	if r.Changed == 0 {
 		return s.Resultf("Everything was as the inventory says: %d steps checked, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
 	}
@@ -36,7 +35,7 @@ func Report(s console.Streams, r plan.Report, sent hostconn.Transfers) error {
 }
 
 // sharedText returns a line on the transfers between hosts, if there were any.
-func sharedText(t hostconn.Transfers) string {
+func sharedText(t cluster.Transfers) string {
 	switch {
 	case len(t.Faults) > 0:
 		return fmt.Sprintf("Hosts sent each other %s, with %s.\n", prose.Bytes(t.Shared), prose.Plural(len(t.Faults), "warning"))
@@ -88,7 +87,7 @@ type slotJSON struct {
 }
 
 // NewRunJSON returns the document for a run.
-func NewRunJSON(r plan.Report, sent hostconn.Transfers, have cluster.State) RunJSON {
+func NewRunJSON(r plan.Report, sent cluster.Transfers, have cluster.State) RunJSON {
 	run := RunJSON{
 		Schema: "muster/run/v1", Seconds: Seconds(r.Took), Changed: r.Changed, Right: r.Unchanged, BytesSent: sent.Sent,
 		BytesOfNode: sent.Node, BytesShared: sent.Shared, SharingFaults: append([]string{}, sent.Faults...),

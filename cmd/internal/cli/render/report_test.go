@@ -10,7 +10,6 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/plan"
@@ -48,7 +47,7 @@ func TestPrintReport(t *testing.T) {
 	changed.Changed = 5
 	for name, r := range map[string]plan.Report{"run": changed, "run-nothing": reportOf()} {
 		var out, errOut bytes.Buffer
-		if err := Report(console.Streams{Out: &out, Err: &errOut}, r, hostconn.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}); err != nil {
+		if err := Report(console.Streams{Out: &out, Err: &errOut}, r, cluster.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, name+".golden", []byte("stdout:\n"+out.String()+"stderr:\n"+errOut.String()))
@@ -66,7 +65,7 @@ func TestPrintReportJSON(t *testing.T) {
 	}
 	for name, r := range map[string]plan.Report{"run.json": changed, "run-nothing.json": reportOf()} {
 		var out bytes.Buffer
-		if err := console.Encode(&out, "json", NewRunJSON(r, hostconn.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}})); err != nil {
+		if err := console.Encode(&out, "json", NewRunJSON(r, cluster.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}, cluster.State{LeftOut: map[string]error{"w-2": errors.New("no answer")}})); err != nil {
 			t.Fatal(err)
 		}
 		golden.Equal(t, name+".golden", out.Bytes())

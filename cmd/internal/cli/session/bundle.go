@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundles"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/version/buildinfo"
 	"github.com/muster-project/muster/inventory"
@@ -24,13 +24,7 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 	g := bundles.Getter{Keys: release.Keys(), Note: func(text string) { console.PrintFolded(s.Err, text) }}
 	if buildinfo.Installed() {
 		g.Build = func(ctx context.Context, kubernetes, dir string) error {
-			login, err := SSHOptions(ctx, s)
-			if err != nil {
-				return err
-			}
-			hosts := hostconn.Pool{Inventory: inv, Guest: true, SSH: login}
-			architectures, err := hosts.Architectures(ctx)
-			_ = hosts.Close() // only read from
+			architectures, err := Architectures(ctx, s, inv)
 			if err != nil {
 				s.Warn(fmt.Sprintf("%v\nThe bundle may lack the architecture of a host that was not reached: `muster bundle build --download --arch ARCH` adds one.", err))
 			}
@@ -92,4 +86,18 @@ func eventLine(e build.Event) string {
 	default:
 		return fmt.Sprintf("%s: %s, %s", what, e.Stage, e.Reason)
 	}
+}
+
+// Architectures returns those of the hosts that answer. It changes nothing on them.
+func Architectures(ctx context.Context, s console.Streams, inv inventory.Inventory) ([]string, error) {
+	login, err := SSHOptions(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	c, err := cluster.New("", inv, nil, cluster.Options{Guest: true, Need: cluster.NeedNothing, SSH: login})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Pool.Architectures(ctx)
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/progress"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
+	"github.com/muster-project/muster/internal/access"
+	"github.com/muster-project/muster/internal/backups"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/remote/ssh"
@@ -121,17 +124,17 @@ func (c *Session) confirm(ctx context.Context, q cluster.Question) error {
 
 // Hosts returns the hosts that a command was given, or all of the inventory.
 func (c *Session) Hosts(args []string) ([]string, error) {
-	if err := c.Validate(cluster.Converge{Hosts: args}); err != nil || len(args) > 0 {
+	if err := cluster.Validate(c.Inventory, cluster.Converge{Hosts: args}); err != nil || len(args) > 0 {
 		return args, err
 	}
-	return c.Names(), nil
+	return c.Inventory.Names(), nil
 }
 
 // Running asks the control planes that answer, and returns an error unless the cluster runs.
 func (c *Session) Running(ctx context.Context) (cluster.State, error) {
 	c.LeaveOut = cluster.Absent
-	have, err := c.Observe(ctx, c.ControlPlanes()...)
-	return have, cmp.Or(err, c.Runs(have))
+	have, err := c.Observe(ctx, c.Inventory.ControlPlanes()...)
+	return have, cmp.Or(err, have.Running(c.Inventory))
 }
 
 // Report prints the result of a workflow, and returns its error.
@@ -142,9 +145,9 @@ func (c *Session) Report(r cluster.Result, err error) error {
 	case !r.Done:
 		return err
 	case c.flags.Output.Structured():
-		return errors.Join(console.Encode(c.Out, c.flags.Output, render.NewRunJSON(r.Report, c.Pool.Transfers(), r.Before)), err)
+		return errors.Join(console.Encode(c.Out, c.flags.Output, render.NewRunJSON(r.Report, r.Transfers, r.Before)), err)
 	}
-	return errors.Join(render.Report(c.Streams, r.Report, c.Pool.Transfers()), err)
+	return errors.Join(render.Report(c.Streams, r.Report, r.Transfers), err)
 }
 
 // lossJSON is what a dry run, or a command that deletes data, prints with -o json.
@@ -177,7 +180,7 @@ func (c *Session) ReportLoss(r cluster.Result, saved []cluster.SavedBackup, err 
 
 // LogIn adds the cluster to the operator's kubeconfig, and prints how to use it.
 func (c *Session) LogIn(ctx context.Context, k cluster.Kubeconfig) error {
-	k, changed, err := c.MergeKubeconfig(ctx, k)
+	k, changed, err := c.Access().MergeKubeconfig(ctx, k)
 	if err != nil {
 		return err
 	}
@@ -190,4 +193,29 @@ func (c *Session) LogIn(ctx context.Context, k cluster.Kubeconfig) error {
 		c.Say("kubectl is not in $PATH. The bundle has it:\n  muster bundle extract kubectl --to ~/.local/bin")
 	}
 	return nil
+}
+
+// Inspect returns the reader of the cluster's hosts and objects.
+func (c *Session) Inspect() *inspect.Cluster { return Inspect(c.Cluster) }
+
+// Inspect returns the reader of a cluster's hosts and objects.
+func Inspect(c *cluster.Cluster) *inspect.Cluster {
+	return &inspect.Cluster{Inventory: c.Inventory, Pool: c.Pool}
+}
+
+// Backups returns the backups of the cluster.
+func (c *Session) Backups() *backups.Cluster {
+	return &backups.Cluster{Inventory: c.Inventory, Pool: c.Pool, Warn: c.warn}
+}
+
+// Access returns the logins of the cluster.
+func (c *Session) Access() *access.Cluster {
+	return &access.Cluster{Inventory: c.Inventory, Pool: c.Pool, Warn: c.warn}
+}
+
+func (c *Session) warn(text string) { c.Event(cluster.Event{Kind: cluster.EventWarning, Text: text}) }
+
+// Settle waits until the hosts have ended their steps, if ctx has ended.
+func (c *Session) Settle(ctx context.Context) error {
+	return c.Pool.Settle(ctx, c.Options.Abandon, func(host string) { c.Event(cluster.Event{Kind: cluster.EventHostEnded, Text: host}) })
 }

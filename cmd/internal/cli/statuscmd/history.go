@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/errtree"
-	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/plan/history"
 )
@@ -58,11 +58,11 @@ func showHistory(ctx context.Context, c *session.Session, id string, output cons
 	runs, unread := readRecords(ctx, c, id)
 	report := historyJSON{Schema: "muster/history/v1", Runs: runs, LeftOut: []string{}}
 	for _, e := range errtree.Flatten(unread) {
-		if failed := new(hostconn.HostError); errors.As(e, &failed) {
+		if failed := new(cluster.HostError); errors.As(e, &failed) {
 			report.LeftOut = append(report.LeftOut, failed.Host)
 		}
 	}
-	if len(report.LeftOut) == len(c.Names()) || ctx.Err() != nil {
+	if len(report.LeftOut) == len(c.Inventory.Names()) || ctx.Err() != nil {
 		return unread
 	}
 	var partial error
@@ -84,13 +84,13 @@ func showHistory(ctx context.Context, c *session.Session, id string, output cons
 
 func readRecords(ctx context.Context, c *session.Session, id string) ([]history.Run, error) {
 	if id == "last" {
-		runs, err := c.History(ctx)
+		runs, err := c.Inspect().History(ctx)
 		if len(runs) == 0 {
 			return runs, err
 		}
 		id = runs[0].ID
 	}
-	return c.Record(ctx, id)
+	return c.Inspect().Record(ctx, id)
 }
 
 // unreadError names hosts whose records are missing.

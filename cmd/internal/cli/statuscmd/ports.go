@@ -60,8 +60,7 @@ func (o *portsOptions) run(_ context.Context, s console.Streams, hosts []string)
 	}
 	h, ok := inv.Host(hosts[0])
 	if !ok {
-		c := cluster.Cluster{Inventory: inv}
-		return &cluster.NoHostError{Host: hosts[0], Has: c.Names()}
+		return &cluster.NoHostError{Host: hosts[0], Has: inv.Names()}
 	}
 	_, err = io.WriteString(s.Out, rules(inv, h))
 	return err

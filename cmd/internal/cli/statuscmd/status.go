@@ -17,6 +17,8 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/backups"
+	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
 )
@@ -64,10 +66,10 @@ func (o *statusOptions) run(ctx context.Context, c *session.Session, args []stri
 	}
 	st = st.Only(hosts)
 	for _, name := range st.Unlisted {
-		c.Warn(cmp.Or(workerpool.LeftOutWarning(c.Inventory, name), cluster.UnlistedWarning(name)))
+		c.Warn(cmp.Or(workerpool.LeftOutWarning(c.Inventory, name), wording.UnlistedWarning(name)))
 	}
 	err = console.PrintAs(c.Out, o.Output, st, printStatus)
-	c.Warn(st.Backup.KeyWarning(c.WithLoginKeys(keys)))
+	c.Warn(st.Backup.KeyWarning(backups.WithLoginKeys(c.Inventory, c.Options.SSH.Home, keys)))
 	c.Warn(st.BackupRisk)
 	if err == nil && !st.Healthy {
 		return fmt.Errorf("cluster %s is not healthy", c.Inventory.Cluster)

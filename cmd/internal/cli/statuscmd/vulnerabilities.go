@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -47,7 +47,7 @@ func (o *vulnerabilitiesOptions) run(ctx context.Context, c *session.Session, ar
 	if err != nil {
 		return err
 	}
-	v, err := c.Vulnerabilities(ctx, o.database, hosts)
+	v, err := c.Inspect().Vulnerabilities(ctx, o.database, hosts)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func AddDatabase(cmd *cobra.Command, database *string) {
 
 // Vulnerable returns an error if there are vulnerabilities, or hosts whose programs are not
 // known.
-func Vulnerable(v cluster.Vulnerabilities) error {
+func Vulnerable(v inspect.Vulnerabilities) error {
 	if len(v.Found) > 0 {
 		return fmt.Errorf("the programs of cluster %s have %s", v.Cluster, vulnerabilityCount(v))
 	}
@@ -73,7 +73,7 @@ func Vulnerable(v cluster.Vulnerabilities) error {
 }
 
 // vulnerabilityCount counts each vulnerability once, whatever versions have it.
-func vulnerabilityCount(v cluster.Vulnerabilities) string {
+func vulnerabilityCount(v inspect.Vulnerabilities) string {
 	ids := map[string]bool{}
 	for _, found := range v.Found {
 		ids[found.ID] = true
@@ -84,7 +84,7 @@ func vulnerabilityCount(v cluster.Vulnerabilities) string {
 	return fmt.Sprintf("%d known vulnerabilities", len(ids))
 }
 
-func printVulnerabilities(out io.Writer, v cluster.Vulnerabilities) error {
+func printVulnerabilities(out io.Writer, v inspect.Vulnerabilities) error {
 	var text strings.Builder
 	if len(v.Found) == 0 && len(v.Unknown) == 0 {
 		text.WriteString("No program has a known vulnerability.\n")
@@ -112,20 +112,20 @@ func printVulnerabilities(out io.Writer, v cluster.Vulnerabilities) error {
 }
 
 // vulnerabilityRemedy says how to remove a vulnerability.
-func vulnerabilityRemedy(v cluster.Vulnerability) string {
-	in := func(b cluster.InBundle) bool {
-		return slices.ContainsFunc(v.Programs, func(p cluster.VulnerableProgram) bool { return p.Bundle == b })
+func vulnerabilityRemedy(v inspect.Vulnerability) string {
+	in := func(b inspect.InBundle) bool {
+		return slices.ContainsFunc(v.Programs, func(p inspect.VulnerableProgram) bool { return p.Bundle == b })
 	}
 	var steps []string
 	switch {
-	case in(cluster.BundleVulnerable) && v.Fixed == "":
+	case in(inspect.BundleVulnerable) && v.Fixed == "":
 		steps = append(steps, "https://pkg.go.dev/vuln/"+v.ID+" has what is known about it")
-	case in(cluster.BundleVulnerable):
+	case in(inspect.BundleVulnerable):
 		steps = append(steps, fmt.Sprintf("the bundle has it too: get one with %s %s, by `muster bundle patch` or a newer muster, and then run `muster apply`", v.Module, v.Fixed))
-	case in(cluster.BundleFixed):
+	case in(inspect.BundleFixed):
 		steps = append(steps, "`muster apply` installs the bundle's programs, which do not have it")
 	}
-	if in(cluster.BundleWithout) {
+	if in(inspect.BundleWithout) {
 		steps = append(steps, "update programs that are not in the bundle with the tool that installed them")
 	}
 	return strings.Join(steps, "; ")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func (c *Cluster) Certificates(ctx context.Context, hosts []string) []HostCertif
 	return certificatesOf(ctx, c.Pool, hosts)
 }
 
-func certificatesOf(ctx context.Context, r Runner, hosts []string) []HostCertificates {
+func certificatesOf(ctx context.Context, r query.Runner, hosts []string) []HostCertificates {
 	all := make([]HostCertificates, len(hosts))
 	var asked sync.WaitGroup
 	for i, host := range hosts {

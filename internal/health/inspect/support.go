@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package inspect
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/health"
+	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/health/support"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
@@ -35,12 +37,12 @@ const (
 // Support collects what others need to help with the cluster: state, objects and events, and from the
 // named hosts configuration, logs and the state of the kernel. Without names these are all hosts, or
 // in a large cluster the control planes and those that are not well. What cannot be read is named in
-// the archive.
-func (c *Cluster) Support(ctx context.Context, hosts []string) (*support.Archive, error) {
+// the archive. source is the inventory file, and check returns the status.
+func (c *Cluster) Support(ctx context.Context, hosts []string, source []byte, check func(context.Context) (health.Status, error)) (*support.Archive, error) {
 	a := &support.Archive{}
-	a.Add("inventory.yaml", "the inventory file", c.Source, nil)
+	a.Add("inventory.yaml", "the inventory file", source, nil)
 	a.Add("versions.txt", "the versions of muster and Kubernetes", fmt.Appendf(nil, "muster %s\nKubernetes %s\n", version.Version, c.Inventory.Kubernetes), nil)
-	status, err := c.Status(ctx)
+	status, err := check(ctx)
 	addValue(a, "status.json", "what `muster status` reports", status, err)
 	if len(hosts) == 0 {
 		hosts = worthReading(c.Inventory, status)
@@ -75,9 +77,9 @@ func addValue(a *support.Archive, name, about string, value any, err error) {
 
 // worthReading returns the control planes, then the hosts that are not well, then the others, up to
 // hostsRead.
-func worthReading(inv inventory.Inventory, status Status) []string {
+func worthReading(inv inventory.Inventory, status health.Status) []string {
 	rank := func(h inventory.Host) int {
-		i := slices.IndexFunc(status.Hosts, func(s Host) bool { return s.Name == h.Name })
+		i := slices.IndexFunc(status.Hosts, func(s health.Host) bool { return s.Name == h.Name })
 		switch {
 		case h.Has(inventory.ControlPlane):
 			return 0
@@ -88,11 +90,11 @@ func worthReading(inv inventory.Inventory, status Status) []string {
 	}
 	all := slices.Clone(inv.Hosts)
 	slices.SortStableFunc(all, func(a, b inventory.Host) int { return rank(a) - rank(b) })
-	return names(all[:min(len(all), hostsRead)])
+	return inventory.Names(all[:min(len(all), hostsRead)])
 }
 
 func (c *Cluster) supportFacts(ctx context.Context, a *support.Archive) {
-	all, err := c.Pool.Facts(ctx, c.Names())
+	all, err := c.Pool.Facts(ctx, c.Inventory.Names())
 	addValue(a, "facts.json", "facts of all hosts: hardware, system, network, leftovers", all, nil)
 	for _, e := range errtree.Flatten(err) {
 		if e != nil {
@@ -146,7 +148,7 @@ func (c *Cluster) supportAPI(ctx context.Context, a *support.Archive) *support.O
 }
 
 // supportHost reads files of a host, of which no program of muster is needed. It reports whether the host has answered.
-func supportHost(ctx context.Context, a *support.Archive, hosts Runner, name string, files ...hostFile) bool {
+func supportHost(ctx context.Context, a *support.Archive, hosts query.Runner, name string, files ...hostFile) bool {
 	for _, f := range files {
 		limited, cancel := context.WithTimeoutCause(ctx, fileTime, fmt.Errorf("no answer within %s", fileTime))
 		content, err := hosts.Run(limited, name, "sh", "-c", fmt.Sprintf("{ %s\n} 2>&1 | tail -c %d", f.script, longestFile))

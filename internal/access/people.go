@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package access
 
 import (
 	"cmp"
@@ -33,13 +33,13 @@ type Login struct {
 }
 
 func (c *Cluster) logins() query.Logins {
-	return query.Logins{Inventory: c.Inventory, ControlPlanes: c.ControlPlanes(), Hosts: c.Pool}
+	return query.Logins{Inventory: c.Inventory, ControlPlanes: c.Inventory.ControlPlanes(), Hosts: c.Pool}
 }
 
 // revokedPeople returns what the API servers refuse, as far as it concerns people.
 func (c *Cluster) revokedPeople(ctx context.Context) (pki.Revoked, error) {
-	c.Pool.LinkAll(ctx, c.ControlPlanes()) // see query.First
-	all, err := revocations(ctx, c.Inventory, c.ControlPlanes(), c.Pool)
+	c.Pool.LinkAll(ctx, c.Inventory.ControlPlanes()) // see query.First
+	all, err := query.Revocations(ctx, c.Inventory, c.Inventory.ControlPlanes(), c.Pool)
 	if err != nil {
 		return pki.Revoked{}, fmt.Errorf("read the list of revoked certificates: %w", err)
 	}
@@ -59,7 +59,7 @@ func (c *Cluster) Logins(ctx context.Context) ([]Login, error) {
 		return nil, err
 	}
 	known := map[string]pki.Login{}
-	for _, l := range usedLogins(ctx, c.Pool, c.ControlPlanes()) {
+	for _, l := range usedLogins(ctx, c.Pool, c.Inventory.ControlPlanes()) {
 		known[l.Fingerprint] = l
 	}
 	for _, cert := range recorded {
@@ -86,7 +86,7 @@ func (c *Cluster) Logins(ctx context.Context) ([]Login, error) {
 func (c *Cluster) CertificateUsers(ctx context.Context) []string {
 	all, err := c.Logins(ctx)
 	if err != nil {
-		for _, l := range usedLogins(ctx, c.Pool, c.ControlPlanes()) {
+		for _, l := range usedLogins(ctx, c.Pool, c.Inventory.ControlPlanes()) {
 			all = append(all, Login{Login: l})
 		}
 	}
@@ -96,11 +96,12 @@ func (c *Cluster) CertificateUsers(ctx context.Context) []string {
 			users = append(users, l.User)
 		}
 	}
-	return union(nil, users)
+	slices.Sort(users)
+	return slices.Compact(users)
 }
 
 // usedLogins returns the certificates of people in the audit logs of control planes. What cannot be read is left out.
-func usedLogins(ctx context.Context, r Runner, control []string) []pki.Login {
+func usedLogins(ctx context.Context, r query.Runner, control []string) []pki.Login {
 	ctx, cancel := context.WithTimeout(ctx, peopleTime)
 	defer cancel()
 	former := strings.TrimSuffix(templates.AuditLogPath, ".log") + "-*.log.gz"

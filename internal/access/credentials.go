@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+// Package access issues and lists the certificates with which people log in to a cluster, and writes their kubeconfigs.
+package access
 
 import (
 	"context"
@@ -14,6 +15,14 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 )
+
+// Cluster is a cluster with the connections to its hosts.
+type Cluster struct {
+	Inventory inventory.Inventory
+	Pool      *hostconn.Pool
+	// Warn reports a problem that is no error.
+	Warn func(text string)
+}
 
 // unrecordedValidity is that of an administrator's certificate that the cluster could not record. It is enough to
 // repair a cluster whose API takes no writes.
@@ -40,7 +49,7 @@ func (c *Cluster) Credentials(ctx context.Context, path, name string) (kubeconfi
 			unrecorded = c.logins().Add(ctx, entry.Cert) // an earlier release may have issued it
 		}
 		if unrecorded != nil {
-			c.warn(fmt.Sprintf("your certificate is kept, and may be revoked or missing in `muster certs logins`: %v", unrecorded))
+			c.Warn(fmt.Sprintf("your certificate is kept, and may be revoked or missing in `muster certs logins`: %v", unrecorded))
 		}
 		return entry, nil
 	}
@@ -52,7 +61,7 @@ func (c *Cluster) Credentials(ctx context.Context, path, name string) (kubeconfi
 			return entry, nil
 		}
 	}
-	c.warn(fmt.Sprintf("your certificate is valid for only an hour, because the cluster cannot record it: %v; run `muster kubeconfig` again when the API works", unrecorded))
+	c.Warn(fmt.Sprintf("your certificate is valid for only an hour, because the cluster cannot record it: %v; run `muster kubeconfig` again when the API works", unrecorded))
 	request.Validity = unrecordedValidity
 	entry.Cert, entry.Key, err = pki.Issue(ctx, c.Pool, request)
 	return entry, err

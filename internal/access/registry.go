@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package access
 
 import (
 	"context"
@@ -22,11 +22,11 @@ import (
 	"github.com/muster-project/muster/remote/ssh"
 )
 
-// pushValidity is how long the certificate is valid with which Images changes the registry.
+// pushValidity is how long the certificate is valid with which Registry changes the registry.
 const pushValidity = 24 * time.Hour
 
-// Images returns the registry of the add-on. Its connections go through a control plane, and end with ctx.
-func (c *Cluster) Images(ctx context.Context) (image.Registry, error) {
+// Registry returns the registry of the add-on. Its connections go through a control plane, and end with ctx.
+func (c *Cluster) Registry(ctx context.Context) (image.Registry, error) {
 	known, _ := catalogue.Find(catalogue.Registry)
 	if _, on := c.Inventory.Addon(known.Name); !on {
 		return image.Registry{}, errors.New("the cluster has no registry: run `muster addons enable registry`, then `muster apply`")
@@ -55,7 +55,7 @@ func (c *Cluster) Images(ctx context.Context) (image.Registry, error) {
 // anyControlPlane connects to a control plane that has this muster's muster-node.
 func (c *Cluster) anyControlPlane(ctx context.Context) (*ssh.Conn, error) {
 	var errs []error
-	for _, name := range c.ControlPlanes() {
+	for _, name := range c.Inventory.ControlPlanes() {
 		if _, err := c.Pool.Host(ctx, name); err != nil {
 			errs = append(errs, &hostconn.HostError{Host: name, Err: err})
 			continue

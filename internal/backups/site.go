@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package backups
 
 import (
 	"bytes"
@@ -10,11 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"filippo.io/age"
 
@@ -23,8 +21,6 @@ import (
 	"github.com/muster-project/muster/internal/backupcopy/standby"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
-	"github.com/muster-project/muster/internal/step"
-	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/remote"
 	"github.com/muster-project/muster/templates"
 )
@@ -40,8 +36,8 @@ type Copies struct {
 	fresh   bool   // its last run was that of Fetch
 }
 
-// Newest returns the newest copy that can be restored, with its host; nil if there is none.
-func Newest(all []Copies) *Backup {
+// NewestCopy returns the newest copy that can be restored, with its host; nil if there is none.
+func NewestCopy(all []Copies) *Backup {
 	var newest *Backup
 	for _, c := range all {
 		if e := c.Newest(); e != nil && (newest == nil || e.Created.After(newest.Created)) {
@@ -59,7 +55,7 @@ func standbyProgram(args ...string) []string {
 // Copies returns what each control plane of a second site has, in their order. The error
 // joins those of hosts that did not answer.
 func (c *Cluster) Copies(ctx context.Context) ([]Copies, error) {
-	all := make([]Copies, len(c.ControlPlanes()))
+	all := make([]Copies, len(c.Inventory.ControlPlanes()))
 	err := c.eachControlPlane(func(i int, host string) error {
 		all[i].Host = host
 		_, unmarked := c.Pool.Run(ctx, host, "test", "-e", facts.ClusterFile)
@@ -83,7 +79,7 @@ func (c *Cluster) Copies(ctx context.Context) ([]Copies, error) {
 // eachControlPlane calls do for all control planes at the same time, and joins the errors
 // with the names of their hosts.
 func (c *Cluster) eachControlPlane(do func(i int, host string) error) error {
-	hosts := c.ControlPlanes()
+	hosts := c.Inventory.ControlPlanes()
 	errs := make([]error, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
@@ -117,52 +113,10 @@ func (c *Cluster) Fetch(ctx context.Context) []Copies {
 	return after
 }
 
-// Missing returns which hosts of a second site lack programs or images of the bundle, one
-// sentence each. It changes nothing on them.
-func (c *Cluster) Missing(ctx context.Context) []string {
-	c.Pool.Guest = true
-	tasks, err := c.stage(State{Time: time.Now()})
-	if err != nil {
-		return []string{err.Error()}
-	}
-	found := make([]string, len(tasks))
-	var asked sync.WaitGroup
-	for i, t := range tasks {
-		asked.Go(func() {
-			if problem := c.missing(ctx, t); problem != "" {
-				found[i] = t.Host + ": " + problem
-			}
-		})
-	}
-	asked.Wait()
-	return slices.DeleteFunc(found, func(s string) bool { return s == "" })
-}
-
-func (c *Cluster) missing(ctx context.Context, t plan.Task) string {
-	missing := 0
-	agent, err := c.Pool.Host(ctx, t.Host)
-	if err == nil {
-		err = agent.Apply(ctx, t.Steps, true, func(e step.Event) {
-			if e.State != step.Unchanged {
-				missing++
-			}
-		})
-	}
-	switch {
-	case errors.Is(err, hostconn.ErrOtherRelease), errors.Is(err, hostconn.ErrNotInstalled):
-		return "its programs are those of another version, or were never uploaded: run `muster standby setup`"
-	case err != nil:
-		return err.Error()
-	case missing > 0:
-		return fmt.Sprintf("%d programs and images of the bundle are not there: run `muster standby setup`", missing)
-	}
-	return ""
-}
-
-// BackupSources returns how others fetch the backups of this cluster from its control
+// Sources returns how others fetch the backups of this cluster from its control
 // planes.
-func (c *Cluster) BackupSources(ctx context.Context) ([]standby.Source, error) {
-	all := make([]standby.Source, len(c.ControlPlanes()))
+func (c *Cluster) Sources(ctx context.Context) ([]standby.Source, error) {
+	all := make([]standby.Source, len(c.Inventory.ControlPlanes()))
 	return all, c.eachControlPlane(func(i int, name string) error {
 		link, err := c.Pool.Link(ctx, name)
 		if err != nil {
@@ -189,7 +143,7 @@ func shareCommand() []string { return []string{templates.BinDir + "/muster-etcd"
 // StandbyKeys returns the public keys of a second site's control planes, which create them
 // at the first call.
 func (c *Cluster) StandbyKeys(ctx context.Context) ([]string, error) {
-	keys := make([]string, len(c.ControlPlanes()))
+	keys := make([]string, len(c.Inventory.ControlPlanes()))
 	return keys, c.eachControlPlane(func(i int, host string) error {
 		out, err := c.Pool.Run(ctx, host, standbyProgram("key")...)
 		words := strings.Fields(string(out))
