@@ -37,6 +37,8 @@ type Drift struct {
 
 	// steps has the step for each text in Drifted that describes one.
 	steps map[string]step.Step
+	// otherApplied is set if another inventory was applied last.
+	otherApplied bool
 }
 
 // Drift compares the cluster with the inventory. It takes no lock and changes no host: it does not even upload muster-node.
@@ -62,6 +64,7 @@ func (c *Cluster) newDrift() Drift {
 func (c *Cluster) compare(ctx context.Context, s State, err error, g Converge) (Drift, error) {
 	d := c.newDrift()
 	_ = c.chooseOwnKey(s, false) // used only if the control planes have lost their configuration of backups
+	d.otherApplied = s.Applied != nil
 	d.addLeftOut(s)
 	if err == nil && d.addUninstalled(s) {
 		return d, nil
@@ -192,7 +195,7 @@ func (d Drift) Err() error {
 		return nil
 	}
 	e := &DriftError{Drifted: slices.Sorted(maps.Keys(d.Drifted)), Unknown: slices.Sorted(maps.Keys(d.Unknown))}
-	if i := slices.IndexFunc(d.Issues, precedesApply); i >= 0 {
+	if i := slices.IndexFunc(d.Issues, d.precedesApply); i >= 0 {
 		e.Remedy = d.Issues[i].Remedy
 	}
 	return e

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/step"
@@ -73,7 +74,7 @@ func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparis
 		if _, known := c.Inventory.Host(host); !known {
 			host = hosts[0]
 		}
-		found[host] = append(found[host], diagnose.About("", "apply-fails", "`muster apply` would refuse to run", refused.Error()))
+		found[host] = append(found[host], diagnose.About("", fault.ApplyFails, "`muster apply` would refuse to run", refused.Error()))
 	}
 	for host, steps := range d.Drifted {
 		// Only backups read the copy of the inventory.
@@ -84,7 +85,7 @@ func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparis
 		if len(steps) == 0 {
 			continue
 		}
-		f := diagnose.About("", "drift", "it differs from the inventory", prose.FirstLines(steps, 5)...)
+		f := diagnose.About("", fault.Drift, "it differs from the inventory", prose.FirstLines(steps, 5)...)
 		if slices.ContainsFunc(steps, func(text string) bool { return isA[step.Object](d.steps[text]) }) {
 			f.Subject = health.Objects
 		}
@@ -99,8 +100,8 @@ func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparis
 const otherInventory = "another inventory was applied last: read `muster plan` before you run `muster apply` with this one"
 
 // precedesApply reports whether an issue is a reason not to answer drift with `muster apply`.
-func precedesApply(i Issue) bool {
-	return i.Fault == "keys-lost" || i.Fault == "last-run" || i.Remedy == otherInventory
+func (d Drift) precedesApply(i Issue) bool {
+	return i.Fault == fault.KeysLost || i.Fault == fault.LastRun || i.Fault == fault.Drift && d.otherApplied
 }
 
 // lostKeysFinding returns a control plane that lacks shared keys which no other one can supply, or a nil finding.
@@ -113,7 +114,7 @@ func (s State) lostKeysFinding(inv inventory.Inventory) (host string, found *dia
 			return "", nil
 		default:
 			host = h.Name
-			found = diagnose.About("", "keys-lost", "keys of the cluster are missing or damaged below /etc/kubernetes: "+strings.Join(lost, ", "))
+			found = diagnose.About("", fault.KeysLost, "keys of the cluster are missing or damaged below /etc/kubernetes: "+strings.Join(lost, ", "))
 		}
 	}
 	return host, found
@@ -155,7 +156,7 @@ func (c *Cluster) failedRuns(ctx context.Context, hosts []string) map[string][]*
 		acts := func(t step.Target) bool { return t.Kind != step.TargetFile && t.Kind != step.TargetDirectory }
 		if u := undoable[host]; wording.NotUndoable(u) == "" && slices.ContainsFunc(u.Targets, acts) {
 			says := fmt.Sprintf("run %s has changed this host on %s, and has failed", last.ID, wording.UTCMinute(last.Begun))
-			found[host] = append(found[host], diagnose.About(last.ID, "last-run", says))
+			found[host] = append(found[host], diagnose.About(last.ID, fault.LastRun, says))
 		}
 	}
 	return found

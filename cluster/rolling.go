@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -151,16 +150,16 @@ func (s State) returned(hosts []string) State {
 
 // KeptPods returns the nodes that a rollout reboots with their pods, as no other node can take them.
 func (g Rolling) KeptPods(c *Cluster, p plan.Plan) []string {
-	return g.undrained(c, p, all.RollingReboot)
+	return g.undrained(c, p, plan.Reboot)
 }
 
 // undrained returns the nodes that have their pods during a part of their turn.
-func (g Rolling) undrained(c *Cluster, p plan.Plan, part string) []string {
+func (g Rolling) undrained(c *Cluster, p plan.Plan, kind plan.TaskKind) []string {
 	var kept []string
 	for _, t := range p.Tasks {
 		h, _ := c.Inventory.Host(t.Host)
-		drained := slices.ContainsFunc(p.Tasks, func(other plan.Task) bool { return other.Part == all.RollingDrain+h.Name })
-		if t.Part == part && h.IsNode() && !g.NoDrain && !drained {
+		drained := slices.ContainsFunc(p.Tasks, func(other plan.Task) bool { return other.Kind == plan.Drain && other.For == h.Name })
+		if t.Kind == kind && h.IsNode() && !g.NoDrain && !drained {
 			kept = append(kept, h.Name)
 		}
 	}
@@ -186,7 +185,7 @@ func RolloutOf(r plan.Report) Rollout {
 	var order []string
 	turns := make(map[string][]plan.TaskReport)
 	for _, t := range r.Tasks {
-		if all.IsRollingGate(t.Task) {
+		if t.Task.Kind == plan.Settle {
 			continue
 		}
 		name := t.Task.About()
@@ -194,7 +193,7 @@ func RolloutOf(r plan.Report) Rollout {
 			order = append(order, name)
 		}
 		turns[name] = append(turns[name], t)
-		if t.Task.Part == all.RollingReboot && t.Changed > 0 && t.Err == nil {
+		if t.Task.Kind == plan.Reboot && t.Changed > 0 && t.Err == nil {
 			out.Rebooted = append(out.Rebooted, name)
 		}
 	}
@@ -208,7 +207,7 @@ func RolloutOf(r plan.Report) Rollout {
 		if at == 0 && errors.Is(turns[name][0].Err, plan.ErrNotRun) {
 			continue
 		}
-		cordoned := strings.HasPrefix(turns[name][0].Task.Part, all.RollingDrain)
+		cordoned := turns[name][0].Task.Kind == plan.Drain
 		out.Stopped = append(out.Stopped, Stopped{name, reason(turns[name][at]), cordoned})
 	}
 	return out
@@ -217,20 +216,22 @@ func RolloutOf(r plan.Report) Rollout {
 // reason returns what was not reached in the turn of a host.
 func reason(t plan.TaskReport) string {
 	var failed *plan.Error
-	if t.Task.Part == all.RollingCommand && errors.As(t.Err, &failed) && failed.Step == "" { // the connection was lost, or muster interrupted
+	if t.Task.Kind == plan.Command && errors.As(t.Err, &failed) && failed.Step == "" { // the connection was lost, or muster interrupted
 		return "the command may still run there, as muster-rolling.service"
 	}
-	for _, r := range []struct{ part, reason string }{
-		{all.RollingDrain, "it still has pods, and the command has not started"},
-		{all.RollingEtcd, "etcd needs it for the quorum, and the command has not started"},
-		{all.RollingCommand, "the command has not succeeded"},
-		{all.RollingReboot, "it has not returned from its reboot"},
-		{all.RollingServes, "its services do not work"},
-		{all.RollingReturn, "its node has not returned to service"},
-	} {
-		if strings.HasPrefix(t.Task.Part, r.part) {
-			return r.reason
-		}
+	switch t.Task.Kind {
+	case plan.Drain:
+		return "it still has pods, and the command has not started"
+	case plan.Quorum:
+		return "etcd needs it for the quorum, and the command has not started"
+	case plan.Command:
+		return "the command has not succeeded"
+	case plan.Reboot:
+		return "it has not returned from its reboot"
+	case plan.Serves:
+		return "its services do not work"
+	case plan.Return:
+		return "its node has not returned to service"
 	}
 	return "it is not known how far it got"
 }

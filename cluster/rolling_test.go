@@ -12,7 +12,6 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/step/apistep"
-	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -67,7 +66,7 @@ func TestRollingPlan(t *testing.T) {
 			}
 			var hosts []string
 			for _, task := range p.Tasks {
-				if task.Part == all.RollingReboot {
+				if task.Kind == plan.Reboot {
 					hosts = append(hosts, task.Host)
 				}
 			}
@@ -99,7 +98,7 @@ func TestRollingBesideMaintenance(t *testing.T) {
 		}
 		var order []string
 		for _, task := range p.Tasks {
-			if task.Part == all.RollingReboot {
+			if task.Kind == plan.Reboot {
 				order = append(order, task.Host)
 			}
 		}

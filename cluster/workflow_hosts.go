@@ -14,7 +14,6 @@ import (
 
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -165,14 +164,14 @@ func runName() string { return time.Now().UTC().Format("20060102T150405Z") }
 func (c *Cluster) warnRolling(s State, g Rolling, p plan.Plan) {
 	const enough = 3 // members of etcd, to do without one
 	for _, h := range c.Inventory.WithRole(inventory.Etcd) {
-		reboots := slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.Host == h.Name && t.Part == all.RollingReboot })
+		reboots := slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return t.Host == h.Name && t.Kind == plan.Reboot })
 		if reboots && len(c.Inventory.WithRole(inventory.Etcd)) < enough {
 			text, _ := s.WhileOff(c.Inventory, h.Name) // the plan has no such host with an error
 			c.warn(text)
 		}
 	}
 	if g.Reboot == RebootNever && !g.NoDrain {
-		if kept := g.undrained(c, p, all.RollingCommand); len(kept) > 0 {
+		if kept := g.undrained(c, p, plan.Command); len(kept) > 0 {
 			c.warn(fmt.Sprintf("no other node can take the pods of %s: they stay there while the command runs", prose.ShortList(kept)))
 		}
 	}

@@ -394,3 +394,8 @@ func collectionPath(o addons.Object) (string, error) {
 	}
 	return kube.In(kube.Group(o.APIVersion)+"/"+plural, o.Namespace), nil
 }
+
+// Kinded is a phase that does not run the services of nodes. Its tasks have that kind unless they set another one.
+type Kinded interface {
+	Kind() plan.TaskKind
+}

@@ -29,7 +29,8 @@ type ID = history.TaskID
 type Task struct {
 	Host  string
 	Phase string
-	Part  string // empty, or which part of the phase this is
+	Part  string   // empty, or which part of the phase this is
+	Kind  TaskKind `json:",omitempty"`
 	// For is the host that the task is about, if that is not Host: a task that labels a node
 	// through the API runs on a control-plane host.
 	For string `json:",omitempty"`

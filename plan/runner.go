@@ -216,7 +216,7 @@ func (r *run) apply(ctx context.Context, s *state, begin, idle func()) error {
 			s.wouldChange(e)
 		}
 		if e.State == step.Failed {
-			failed = &Error{Host: t.Host, Phase: t.Phase, Step: e.Text, Cause: errors.New(e.Cause), Evidence: e.Evidence, Remedy: e.Remedy, For: t.For}
+			failed = &Error{Host: t.Host, Phase: t.Phase, Step: e.Text, Cause: errors.New(e.Cause), Evidence: e.Lines(), Remedy: e.Remedy, For: t.For}
 		}
 		r.emit(Event{Kind: StepReported, Task: t, Step: e})
 	}

@@ -31,7 +31,7 @@ func TestStatusWarnsOfLatentFaults(t *testing.T) {
 		c, err := f.Cluster(false)
 		f.must(err)
 		st, err := c.Status(t.Context())
-		if issues := st.Issues(); err != nil || !slices.ContainsFunc(issues, func(i cluster.Issue) bool { return i.Fault == want }) {
+		if issues := st.Issues(); err != nil || !slices.ContainsFunc(issues, func(i cluster.Issue) bool { return string(i.Fault) == want }) {
 			t.Errorf("%s: %+v, %v", name, issues, err)
 		}
 		c.Close()

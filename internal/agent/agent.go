@@ -417,16 +417,15 @@ func (e applier) report(s step.Step, state step.State, err error) error {
 	return e.emit(event)
 }
 
-// explain collects evidence for the cause of a failed step on the host.
-func (e applier) explain(ctx context.Context, s step.Step) (evidence []string, remedy string) {
+// explain adds evidence for the cause of a failed step to its event.
+func (e applier) explain(ctx context.Context, s step.Step, event *step.Event) {
 	switch s := s.(type) {
 	case step.Condition:
 		f := diagnose.Wait(ctx, e.agent.Host, s)
-		return f.Lines(), f.Remedy
+		event.Broken, event.Evidence, event.Remedy = &step.BrokenLink{Link: f.Link, Says: f.Says}, f.Evidence, f.Remedy
 	case step.Explainer:
-		return s.Explain(ctx, e.agent.Host), ""
+		event.Evidence = s.Explain(ctx, e.agent.Host)
 	}
-	return nil, ""
 }
 
 func (e applier) fail(ctx context.Context, s step.Step, err error) error {
@@ -436,7 +435,7 @@ func (e applier) fail(ctx context.Context, s step.Step, err error) error {
 	if host.IsWebhookDown(err) {
 		event.Remedy = diagnose.NotCreated("object", err).Remedy + "; then run the same command again"
 	} else if ctx.Err() == nil {
-		event.Evidence, event.Remedy = e.explain(ctx, s)
+		e.explain(ctx, s, &event)
 	}
 	if err := e.emit(event); err != nil {
 		return err

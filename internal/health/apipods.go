@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -35,7 +36,7 @@ type APIPods struct {
 func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter, node string, reserved connectivity.Reservation) (diagnose.Pod, error) {
 	pod, err := hosts.StartPod(ctx, node, reserved)
 	creator, ok := hosts.(podCreator)
-	if !ok || pod.Finding == nil || pod.Finding.Fault != "pods-untested" {
+	if !ok || pod.Finding == nil || pod.Finding.Fault != fault.PodsUntested {
 		return pod, err
 	}
 	for _, h := range c.WithRole(inventory.ControlPlane) {
@@ -61,7 +62,7 @@ func (a *APIPods) Start(ctx context.Context, c phases.Cluster, hosts podStarter,
 
 // adviseOnNetwork replaces the remedy for a pod that does not start with a pod network of the user's.
 func adviseOnNetwork(f *diagnose.Finding) {
-	if f != nil && severityOf(*f) == diagnose.Error {
+	if f != nil && severityOf(*f) == fault.Error {
 		f.Remedy = "read the logs of the network's pod on this node, which `kubectl get pods -A -o wide` lists"
 	}
 }

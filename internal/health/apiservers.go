@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
@@ -88,8 +89,8 @@ func (l *look) explainAPIServers() {
 	}
 	for i, report := range l.balancers {
 		h := &l.status.Hosts[i]
-		if h.has("api-cut-off") && !slices.ContainsFunc(report, func(s balancer.ServerStatus) bool { return s.State != balancer.Dead }) {
-			h.found(diagnose.About("", "api-isolated", "this host cannot connect to any API server, although other hosts can"))
+		if h.has(fault.APICutOff) && !slices.ContainsFunc(report, func(s balancer.ServerStatus) bool { return s.State != balancer.Dead }) {
+			h.found(diagnose.About("", fault.APIIsolated, "this host cannot connect to any API server, although other hosts can"))
 		}
 	}
 }

@@ -112,7 +112,7 @@ func TestControlPlane(t *testing.T) {
 			for _, h := range st.Hosts {
 				var got, want []string
 				for _, f := range h.Findings {
-					got = append(got, f.Fault)
+					got = append(got, string(f.Fault))
 				}
 				if h.Name == c.host {
 					want = strings.Fields(c.fault)

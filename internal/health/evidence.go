@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -69,17 +70,17 @@ func (l *look) findObjects(ctx context.Context) {
 func (l *look) addChecks() {
 	counts := map[string]bool{"forwarding": true}
 	for _, c := range preflight.Explain() {
-		if c.Severity == preflight.Error && c.Name != "cluster" { // which is "other-mark"
+		if c.Severity == preflight.Error && c.Name != "cluster" { // which is fault.OtherMark
 			counts[c.Name] = true
 		}
 	}
 	for _, c := range preflight.Check(l.cluster.Inventory, l.facts, nil) {
 		if l.facts[c.Host].MarkLost {
-			f := diagnose.About("", "other-mark", c.Measured)
+			f := diagnose.About("", fault.OtherMark, c.Measured)
 			f.Remedy = c.Remedy
 			l.host(c.Host).found(f)
 		} else if counts[c.Check] {
-			f := diagnose.About(c.Check, "host-check", "check "+c.Check+": "+c.Measured, "wanted: "+c.Wanted)
+			f := diagnose.About(c.Check, fault.HostCheck, "check "+c.Check+": "+c.Measured, "wanted: "+c.Wanted)
 			f.Remedy = c.Remedy
 			l.host(c.Host).found(f)
 		}
@@ -113,7 +114,7 @@ func (l *look) addLostQuorum(known map[string]facts.Facts) {
 		}
 	}
 	if survivor, f := LostQuorum(l.status.Etcd.Members, known); f != nil {
-		l.host(survivor).found(diagnose.About("", "quorum-down", "etcd has no quorum, because too many of its hosts are unreachable"))
+		l.host(survivor).found(diagnose.About("", fault.QuorumDown, "etcd has no quorum, because too many of its hosts are unreachable"))
 	}
 }
 
@@ -133,7 +134,7 @@ func LostQuorum(members []etcd.Member, known map[string]facts.Facts) (survivor s
 	if _, all, _ := query.Voters(members); survivor == "" || all-len(empty) > all/2 {
 		return "", nil
 	}
-	f := diagnose.About("", "quorum-lost", fmt.Sprintf("etcd cannot regain its quorum: its data is lost on %s, and is left on %s", prose.ShortList(empty), survivor))
+	f := diagnose.About("", fault.QuorumLost, fmt.Sprintf("etcd cannot regain its quorum: its data is lost on %s, and is left on %s", prose.ShortList(empty), survivor))
 	f.Remedy = strings.ReplaceAll(f.Remedy, "HOST", survivor)
 	return survivor, f
 }
@@ -146,7 +147,7 @@ func (l *look) addLostData() {
 		return !known || f.Database
 	}
 	if l.noAPI != nil && l.status.Backup != nil && !slices.ContainsFunc(members, mayHaveData) {
-		l.host(members[0].Name).found(diagnose.About("", "data-lost", "no etcd member has any data"))
+		l.host(members[0].Name).found(diagnose.About("", fault.DataLost, "no etcd member has any data"))
 	}
 }
 
@@ -158,9 +159,9 @@ func (l *look) addUnlisted(members []etcd.Member) {
 		switch node, isNode := l.nodes[name]; {
 		case len(control) == 0:
 		case isNode && !node.Ready():
-			l.host(control[0]).found(diagnose.About(name, "node-unlisted", "node "+name+" is NotReady, and the inventory does not have it"))
+			l.host(control[0]).found(diagnose.About(name, fault.NodeUnlisted, "node "+name+" is NotReady, and the inventory does not have it"))
 		case slices.Contains(abandoned, name):
-			l.host(control[0]).found(diagnose.About(name, "node-unlisted", "the inventory does not have "+name+", which keeps its pods and credentials, and gets no upgrades"))
+			l.host(control[0]).found(diagnose.About(name, fault.NodeUnlisted, "the inventory does not have "+name+", which keeps its pods and credentials, and gets no upgrades"))
 		}
 	}
 }
@@ -168,7 +169,7 @@ func (l *look) addUnlisted(members []etcd.Member) {
 // addDifferences compares the cluster with its inventory if that may explain a finding, and reports whether it has.
 func (l *look) addDifferences(ctx context.Context) bool {
 	unexplained := func(f diagnose.Finding) bool {
-		return f.CausedBy == nil && f.Severity == diagnose.Error && rank(f) > slices.Index(order, "drift")
+		return f.CausedBy == nil && f.Severity == fault.Error && f.Fault.Class() != fault.Root && f.Fault.Class() != fault.Suspect
 	}
 	var hosts []string
 	for i, h := range l.status.Hosts {
@@ -184,7 +185,7 @@ func (l *look) addDifferences(ctx context.Context) bool {
 	found := l.sources.Differences(ctx, hosts)
 	for i, h := range l.status.Hosts {
 		for _, f := range found[h.Name] {
-			if !h.Bare() && !h.has("other-release") {
+			if !h.Bare() && !h.has(fault.OtherRelease) {
 				l.status.Hosts[i].found(f)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -32,18 +33,18 @@ func (s Status) Issues() []Issue {
 			continue
 		}
 		all[i].Symptoms, _ = merge(all[i].Symptoms, f)
-		if slices.Contains(suspects, all[i].Fault) {
+		if all[i].Fault.Class() == fault.Suspect {
 			all[i].Otherwise = cmp.Or(all[i].Otherwise, f.Remedy)
 		}
 	}
 	for _, h := range s.Hosts {
 		if units := h.unexplainedUnits(); len(units) > 0 {
-			f := diagnose.About("", "unit-down", "not running: "+strings.Join(units, ", "))
+			f := diagnose.About("", fault.UnitDown, "not running: "+strings.Join(units, ", "))
 			f.Link, f.Remedy = "", "`muster apply` starts what is missing"
 			all, _ = merge(all, placed{f, &h})
 		}
 	}
-	severities := []diagnose.Severity{diagnose.Error, diagnose.Warning, diagnose.Info}
+	severities := []fault.Severity{fault.Error, fault.Warning, fault.Info}
 	slices.SortStableFunc(all, func(a, b Issue) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})

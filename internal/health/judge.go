@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -16,47 +17,10 @@ import (
 // Objects is the subject of drift in the API, which can affect any host.
 const Objects = "objects"
 
-var (
-	// intended are faults that a person wants so, or that only limit the test.
-	intended = []string{"node-cordoned", "other-release", "other-version", "pods-untested", "work-untested", "kubelet-untested"}
-	// suspects are warnings, unless they can explain an error.
-	suspects = []string{"host-check", "conntrack-full", "keys-lost", "last-run", "drift"}
-	// warnings explain nothing.
-	warnings = []string{"dns-upstream", "addon-down", "apply-fails", "quorum-down", "workers-closed", "pool-strays", "policies-ignored"}
-	// aside are faults and units that are not on the way of a user's request.
-	aside = []string{
-		"backup-fails", "renewal", "certificates-end", "version-skew", "node-unlisted", "api-cut-off", "pool-stuck", "pools-paused", workerpool.Unit,
-		templates.ApproverService, templates.SignerService, templates.BackupTimer, templates.RenewTimer, templates.VIPService,
-	}
-	// traffic are the faults of connections from pods, whose other end may be on any host.
-	traffic = []string{"route-unusable", "pods-apart", "pods-mtu", "pod-api", "service-stale", "dns-stale", "dns-host", "wait", "pod-dns"}
+// asideUnits are not on the way of a user's request; see fault.Aside.
+var asideUnits = []string{workerpool.Unit, templates.ApproverService, templates.SignerService, templates.BackupTimer, templates.RenewTimer, templates.VIPService}
 
-	// order has causes before their symptoms, and among causes the remedy that loses least first. At "" are all
-	// other faults, in the order of their table.
-	order = slices.Concat(
-		[]string{"quorum-lost", "data-lost", "host-unreachable", "not-installed", "other-mark", "unit-frozen", "port-blocked", "disk-read-only", "disk-full"},
-		suspects, []string{"unit-down", "api-isolated", "etcd-member", "etcd-full", "service-fails", "", "pod-logs"}, traffic,
-	)
-)
-
-func severityOf(f diagnose.Finding) diagnose.Severity {
-	switch {
-	case f.Severity != "":
-		return f.Severity
-	case slices.Contains(intended, f.Fault):
-		return diagnose.Info
-	case slices.Contains(suspects, f.Fault), slices.Contains(warnings, f.Fault):
-		return diagnose.Warning
-	}
-	return diagnose.Error
-}
-
-func rank(f diagnose.Finding) int {
-	if i := slices.Index(order, f.Fault); i >= 0 {
-		return i
-	}
-	return slices.Index(order, "")
-}
+func severityOf(f diagnose.Finding) fault.Severity { return cmp.Or(f.Severity, f.Fault.Severity()) }
 
 var (
 	faults    = diagnose.Faults()
@@ -66,10 +30,10 @@ var (
 // Compare orders findings so that a cause precedes its symptoms.
 func Compare(a, b *diagnose.Finding) int {
 	row := func(f *diagnose.Finding) int {
-		return slices.IndexFunc(faults, func(row diagnose.Fault) bool { return row.Name == f.Fault })
+		return slices.IndexFunc(faults, func(row diagnose.Fault) bool { return row.Code == f.Fault })
 	}
 	specific := min(len(b.Subject), 1) - min(len(a.Subject), 1)
-	return cmp.Or(rank(*a)-rank(*b), row(a)-row(b), specific, slices.Index(unitOrder, a.Subject)-slices.Index(unitOrder, b.Subject))
+	return cmp.Or(a.Fault.Rank()-b.Fault.Rank(), row(a)-row(b), specific, slices.Index(unitOrder, a.Subject)-slices.Index(unitOrder, b.Subject))
 }
 
 // placed is a finding with its host.
@@ -82,9 +46,7 @@ func (p placed) id() diagnose.Cause {
 	return diagnose.Cause{Host: p.host.Name, Fault: p.Fault, Subject: p.Subject}
 }
 
-func (p placed) in(group []string) bool {
-	return slices.Contains(group, p.Fault) || slices.Contains(group, p.Subject)
-}
+func (p placed) is(class fault.Class) bool { return p.Fault.Class() == class }
 
 // siblings returns how many findings of the same fault its host has.
 func (p placed) siblings() (n int) {
@@ -105,7 +67,7 @@ func sorted(hosts []Host) []placed {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b placed) int {
-		if c := Compare(a.Finding, b.Finding); c != 0 || !a.in(traffic) {
+		if c := Compare(a.Finding, b.Finding); c != 0 || !a.is(fault.Traffic) {
 			return c
 		}
 		return b.siblings() - a.siblings()
@@ -120,7 +82,7 @@ func judge(hosts []Host, noAPI bool) {
 		f.Severity, f.CausedBy = "", nil
 		f.Severity = severityOf(*f.Finding)
 		i := -1
-		if f.Severity == diagnose.Error {
+		if f.Severity == fault.Error {
 			i = slices.IndexFunc(causes, func(c placed) bool { return (c.host == f.host || c.host.Name == f.Subject) && c.explains(f) })
 			if i < 0 {
 				i = slices.IndexFunc(causes, func(c placed) bool { return c.reaches(f, noAPI) && c.explains(f) })
@@ -128,8 +90,8 @@ func judge(hosts []Host, noAPI bool) {
 		}
 		if i >= 0 {
 			f.CausedBy = new(causes[i].id())
-			causes[i].Severity = diagnose.Error
-		} else if f.Severity == diagnose.Error || f.in(suspects) {
+			causes[i].Severity = fault.Error
+		} else if f.Severity == fault.Error || f.is(fault.Suspect) {
 			causes = append(causes, f)
 		}
 	}
@@ -138,20 +100,20 @@ func judge(hosts []Host, noAPI bool) {
 // explains reports whether a finding can cause a later one.
 func (p placed) explains(f placed) bool {
 	switch {
-	case p.Fault == "quorum-lost":
+	case p.Fault == fault.QuorumLost:
 		return true
-	case p.Fault == f.Fault && p.Fault == "disk-full", p.Fault == "api-isolated" && f.Fault == "api-cut-off":
+	case p.Fault == f.Fault && p.Fault == fault.DiskFull, p.Fault == fault.APIIsolated && f.Fault == fault.APICutOff:
 		return true
-	case f.Fault == "node-lost", f.Fault == "node-out-of-service", f.Fault == "node-unlisted": // whose remedies are needed too
+	case f.Fault == fault.NodeLost, f.Fault == fault.NodeOutOfService, f.Fault == fault.NodeUnlisted: // whose remedies are needed too
 		return false
-	case rank(*f.Finding) < slices.Index(order, suspects[0]): // nothing in a cluster causes these
+	case f.is(fault.Root):
 		return false
-	case p.in(aside):
-		return p.Subject == templates.SignerService && f.Fault == "renewal"
-	case p.Subject == "forwarding", p.Fault == "conntrack-full":
-		return f.in(traffic)
-	case slices.Contains(aside, f.Fault):
-		return rank(*p.Finding) <= slices.Index(order, "drift") && !slices.Contains(unitOrder, p.Subject)
+	case p.is(fault.Aside), slices.Contains(asideUnits, p.Subject):
+		return p.Subject == templates.SignerService && f.Fault == fault.Renewal
+	case p.Subject == "forwarding", p.Fault == fault.ConntrackFull:
+		return f.is(fault.Traffic)
+	case f.is(fault.Aside):
+		return (p.is(fault.Root) || p.is(fault.Suspect)) && !slices.Contains(unitOrder, p.Subject)
 	}
 	return true
 }
@@ -160,15 +122,15 @@ func (p placed) explains(f placed) bool {
 func (p placed) reaches(f placed, noAPI bool) bool {
 	server := slices.Contains(p.host.Roles, string(inventory.ControlPlane)) || slices.Contains(p.host.Roles, string(inventory.Etcd))
 	switch {
-	case p.Fault == "quorum-lost":
-		return f.Fault != "host-unreachable"
+	case p.Fault == fault.QuorumLost:
+		return f.Fault != fault.HostUnreachable
 	case p.Fault == f.Fault && p.Subject == f.Subject:
 		return false
-	case server && (noAPI || p.Subject == Objects || p.Fault == "last-run" || p.Fault == "keys-lost" || f.Fault == "renewal"):
-		return f.Fault != "unit-down" || noAPI
+	case server && (noAPI || p.Subject == Objects || p.Fault == fault.LastRun || p.Fault == fault.KeysLost || f.Fault == fault.Renewal):
+		return f.Fault != fault.UnitDown || noAPI
 	}
-	return f.in(traffic) && f.Subject == "" && p.Severity == diagnose.Error
+	return f.is(fault.Traffic) && f.Subject == "" && p.Severity == fault.Error
 }
 
 // OnlyWarns reports whether a finding is no error, and cannot cause one.
-func OnlyWarns(f *diagnose.Finding) bool { return slices.Contains(warnings, f.Fault) }
+func OnlyWarns(f *diagnose.Finding) bool { return f.Fault.Class() == fault.Harmless }

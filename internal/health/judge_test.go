@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 )
@@ -43,7 +44,7 @@ func TestCausesAndSymptoms(t *testing.T) {
 		l := look{status: st}
 		for one := range strings.SplitSeq(c.findings, ", ") {
 			words := append(strings.Fields(one), "")
-			l.host(words[0]).found(diagnose.About(words[2], words[1], one))
+			l.host(words[0]).found(diagnose.About(words[2], fault.Code(words[1]), one))
 		}
 		judge(st.Hosts, c.noAPI)
 		var got []string
@@ -81,7 +82,7 @@ func TestLostData(t *testing.T) {
 func TestEarlyReportNamesTheCause(t *testing.T) {
 	l := newLook(inventory.Inventory{Hosts: []inventory.Host{{Name: "a"}, {Name: "b"}}}, nil)
 	var got []string
-	l.sources.Early = func(host string, f diagnose.Finding) { got = append(got, host, f.Fault) }
+	l.sources.Early = func(host string, f diagnose.Finding) { got = append(got, host, string(f.Fault)) }
 	l.reportEarly()
 	l.examined[0].Probes["kubelet.service"] = diagnose.About("", "service-fails", "a symptom")
 	l.examined[1].Probes["disks"] = diagnose.About("", "disk-full", "its cause")

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/step"
@@ -220,7 +221,7 @@ func (l *look) registered() {
 		n, ok := l.nodes[st.Name]
 		if !ok {
 			st.Node = "absent"
-			if st.Asked && !st.Bare() && !st.has("other-mark") && len(st.Units) == 0 {
+			if st.Asked && !st.Bare() && !st.has(fault.OtherMark) && len(st.Units) == 0 {
 				st.found(diagnose.Absent(st.Name))
 			}
 			continue
@@ -257,7 +258,7 @@ func (l *look) why(ctx context.Context, c step.Condition) {
 	if err != nil || event == nil {
 		return // it cannot be asked, which is said already, or it holds there
 	}
-	l.status.Hosts[i].found(diagnose.Parse(event.Evidence, event.Remedy))
+	l.status.Hosts[i].found(diagnose.OfEvent(*event))
 }
 
 // explain looks for the causes of what hosts cannot tell by themselves.

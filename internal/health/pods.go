@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/inventory"
 )
@@ -27,7 +28,7 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 	}
 	st.found(pod.Finding)
 	st.found(pod.Stray)
-	if pod.Finding == nil || severityOf(*pod.Finding) == diagnose.Error {
+	if pod.Finding == nil || severityOf(*pod.Finding) == fault.Error {
 		l.pods[i], st.Pod = pod, &Pod{Starts: len(pod.Addresses) > 0}
 		l.examined[i].Probes[probeSandbox] = pod.Finding
 	}

@@ -81,8 +81,8 @@ func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Befor
 			return true, nil
 		}
 		// The text has the address of the test pod, which differs each time.
-		if first := failed.Hosts[0]; t.Report != nil && first.Name+first.Findings[0].Fault != reported {
-			reported = first.Name + first.Findings[0].Fault
+		if first := failed.Hosts[0]; t.Report != nil && first.Name+string(first.Findings[0].Fault) != reported {
+			reported = first.Name + string(first.Findings[0].Fault)
 			t.Report(first.Name + ": " + first.Findings[0].Says)
 		}
 		return false, nil

@@ -48,7 +48,7 @@ func TestPodsAfterARun(t *testing.T) {
 			if failed != nil {
 				nodes = failed.Nodes
 				for _, h := range failed.Hosts {
-					findings = append(findings, h.Name, h.Findings[0].Fault)
+					findings = append(findings, h.Name, string(h.Findings[0].Fault))
 				}
 			}
 			if err != nil || strings.Join(result.Passed, " ") != c.passed || strings.Join(nodes, " ") != c.failed || strings.Join(findings, " ") != c.findings ||

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
@@ -22,24 +23,24 @@ func (l *look) addPools(ctx context.Context) {
 	on := l.host(control[0])
 	records, err := query.Pools(ctx, l.cluster.Inventory, control, l.hosts)
 	if err != nil {
-		on.found(diagnose.About("", "pool-stuck", "the state of the pools is not known", err.Error()))
+		on.found(diagnose.About("", fault.PoolStuck, "the state of the pools is not known", err.Error()))
 		return
 	}
 	l.status.Pools = records.Status(l.cluster.Inventory)
 	if records.Paused != "" {
-		on.found(diagnose.About("", "pools-paused", "the pools are paused, and their members were not tested: "+records.Paused))
+		on.found(diagnose.About("", fault.PoolsPaused, "the pools are paused, and their members were not tested: "+records.Paused))
 		return
 	}
 	for _, p := range l.status.Pools {
 		if len(p.Problems) > 0 {
 			says := fmt.Sprintf("pool %s, with size %d and %s, has a problem", p.Name, p.Size, prose.Plural(p.Ready, "ready member"))
-			on.found(diagnose.About(p.Name, "pool-stuck", says, prose.FirstLines(p.Problems, 5)...))
+			on.found(diagnose.About(p.Name, fault.PoolStuck, says, prose.FirstLines(p.Problems, 5)...))
 		}
 		if p.Unapplied {
-			on.found(diagnose.About(workerpool.Unit, "drift", "pool "+p.Name+" does not run with the min and max of the inventory"))
+			on.found(diagnose.About(workerpool.Unit, fault.Drift, "pool "+p.Name+" does not run with the min and max of the inventory"))
 		}
 		if p.Strays != "" {
-			on.found(diagnose.About(p.Name, "pool-strays", "the driver of pool "+p.Name+" lists machines that are not members: "+p.Strays))
+			on.found(diagnose.About(p.Name, fault.PoolStrays, "the driver of pool "+p.Name+" lists machines that are not members: "+p.Strays))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
@@ -103,7 +104,7 @@ func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []st
 func Errors(probes diagnose.Probes) []*diagnose.Finding {
 	var found []*diagnose.Finding
 	for name, f := range probes {
-		if f != nil && name != ProbeAdmission && severityOf(*f) == diagnose.Error {
+		if f != nil && name != ProbeAdmission && severityOf(*f) == fault.Error {
 			found = append(found, f)
 		}
 	}
@@ -139,7 +140,7 @@ func (l *look) record(i int, probe string, f *diagnose.Finding) {
 }
 
 func (l *look) recordReached(i int, aims diagnose.Aims, reached diagnose.Reached) {
-	first := func(faults ...string) *diagnose.Finding {
+	first := func(faults ...fault.Code) *diagnose.Finding {
 		for _, f := range reached.Findings {
 			if slices.Contains(faults, f.Fault) {
 				return &f
@@ -147,13 +148,13 @@ func (l *look) recordReached(i int, aims diagnose.Aims, reached diagnose.Reached
 		}
 		return nil
 	}
-	l.record(i, ProbeAPI, first("pod-api"))
-	l.record(i, probeDNS, first("pod-dns", "dns-host"))
+	l.record(i, ProbeAPI, first(fault.PodAPI))
+	l.record(i, probeDNS, first(fault.PodDNS, fault.DNSHost))
 	if len(aims.Pods) > 0 {
-		l.record(i, ProbePeers, first("route-unusable", "pods-apart", "pods-mtu"))
+		l.record(i, ProbePeers, first(fault.RouteUnusable, fault.PodsApart, fault.PodsMTU))
 	}
 	if aims.NewName != "" && reached.DNS {
-		l.record(i, probeService, first("service-stale", "dns-stale"))
+		l.record(i, probeService, first(fault.ServiceStale, fault.DNSStale))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/workerpool"
 )
@@ -87,10 +88,10 @@ func (s Status) Only(names []string) Status {
 }
 
 // Well reports whether nothing is wrong with a host.
-func (h Host) Well() bool { return len(h.problems(nil)) == 0 }
+func (h Host) Well() bool { return len(h.problems(noFault)) == 0 }
 
 // problems returns what is wrong with a host, one line each, without some faults.
-func (h Host) problems(harmless []string) []string {
+func (h Host) problems(ignored func(fault.Code) bool) []string {
 	var lines []string
 	if len(h.Units) > 0 {
 		lines = append(lines, fmt.Sprintf("%s: not running: %s", h.Name, strings.Join(h.Units, ", ")))
@@ -99,7 +100,7 @@ func (h Host) problems(harmless []string) []string {
 		lines = append(lines, fmt.Sprintf("%s: its node is %s", h.Name, h.Node))
 	}
 	for _, f := range h.Findings {
-		if severityOf(f) == diagnose.Error && !slices.Contains(harmless, f.Fault) {
+		if severityOf(f) == fault.Error && !ignored(f.Fault) {
 			lines = append(lines, fmt.Sprintf("%s: %s", h.Name, f.Says))
 		}
 	}
@@ -107,22 +108,24 @@ func (h Host) problems(harmless []string) []string {
 }
 
 // Problems returns why the hosts are not healthy, one line each. It is empty if Healthy is set.
-func (s Status) Problems() []string { return s.problems() }
+func (s Status) Problems() []string { return s.problems(noFault) }
+
+func noFault(fault.Code) bool { return false }
 
 // problems leaves out some faults.
-func (s Status) problems(harmless ...string) []string {
+func (s Status) problems(ignored func(fault.Code) bool) []string {
 	var lines []string
 	for _, h := range s.Hosts {
-		lines = append(lines, h.problems(harmless)...)
+		lines = append(lines, h.problems(ignored)...)
 	}
 	return lines
 }
 
 // Bare reports whether nothing of the cluster is installed on a host.
-func (h Host) Bare() bool { return h.has(diagnose.NotInstalled().Fault) }
+func (h Host) Bare() bool { return h.has(fault.NotInstalled) }
 
-func (h Host) has(fault string) bool {
-	return slices.ContainsFunc(h.Findings, func(f diagnose.Finding) bool { return f.Fault == fault })
+func (h Host) has(code fault.Code) bool {
+	return slices.ContainsFunc(h.Findings, func(f diagnose.Finding) bool { return f.Fault == code })
 }
 
 func (h *Host) found(f *diagnose.Finding) {
@@ -138,5 +141,7 @@ func (h *Host) found(f *diagnose.Finding) {
 // a rotation, one line each. A certificate that expires is a reason for a rotation, and not
 // against it.
 func (s Status) RotationProblems() []string {
-	return s.problems(append([]string{"certificates-end", "renewal", "backup-fails"}, suspects...)...) // which count by their symptoms
+	return s.problems(func(c fault.Code) bool {
+		return c == fault.CertificatesEnd || c == fault.Renewal || c == fault.BackupFails || c.Class() == fault.Suspect // which count by their symptoms
+	})
 }

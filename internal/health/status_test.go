@@ -203,7 +203,7 @@ func TestStatusNamesVersions(t *testing.T) {
 		st := look(t, &hosts{nodes: ready("cp-1") + "," + strings.Replace(ready("w-1"), "1.36.3", version, 1) + "," + ready("w-2")})
 		got := fmt.Sprint(st.Healthy)
 		for _, f := range st.Hosts[1].Findings {
-			got += " " + f.Fault + ": " + f.Says
+			got += " " + string(f.Fault) + ": " + f.Says
 		}
 		if got != want {
 			t.Errorf("got  %s\nwant %s", got, want)

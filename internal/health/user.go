@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
@@ -78,7 +79,7 @@ func (l *look) chooseWriter() {
 		return
 	}
 	for i, h := range l.status.Hosts {
-		full := slices.ContainsFunc(Errors(l.examined[i].Probes), func(f *diagnose.Finding) bool { return f.Fault == "disk-full" })
+		full := slices.ContainsFunc(Errors(l.examined[i].Probes), func(f *diagnose.Finding) bool { return f.Fault == fault.DiskFull })
 		if _, serves := l.servers[h.Name]; !serves || full || l.examined[i].Probes[templates.APIServerService] != nil {
 			continue
 		}
@@ -120,7 +121,7 @@ func (l *look) work(ctx context.Context) diagnose.Probes {
 	}
 	probes := diagnose.Probes{ProbeWork: nil, ProbeAddons: l.addons(ctx)}
 	for _, f := range findings {
-		if severityOf(f) == diagnose.Error && probes[ProbeWork] == nil {
+		if severityOf(f) == fault.Error && probes[ProbeWork] == nil {
 			probes[ProbeWork] = &f
 		} else {
 			probes[f.Says] = &f
@@ -145,7 +146,7 @@ func (l *look) addons(ctx context.Context) *diagnose.Finding {
 		get := query.FromAny(ctx, l.cluster.Inventory, []string{l.writer}, l.hosts)
 		all, err := kube.List[workload](get, kube.In(kube.Group("apps/v1")+"/"+kind, kube.System))
 		if err != nil {
-			return diagnose.About("", "addon-down", "the "+kind+" of kube-system cannot be listed", err.Error())
+			return diagnose.About("", fault.AddonDown, "the "+kind+" of kube-system cannot be listed", err.Error())
 		}
 		for _, w := range all {
 			ours := slices.Contains(w.Metadata.ManagedFields, struct{ Manager string }{step.FieldManager})
@@ -157,7 +158,7 @@ func (l *look) addons(ctx context.Context) *diagnose.Finding {
 	if len(down) == 0 {
 		return nil
 	}
-	return diagnose.About("", "addon-down", "no pod of "+prose.ShortList(down)+" is ready")
+	return diagnose.About("", fault.AddonDown, "no pod of "+prose.ShortList(down)+" is ready")
 }
 
 // createService adds a new Service to the aims of test pods.
@@ -204,7 +205,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 		switch f := probes[unit]; {
 		case f == nil:
 		case unit == templates.BalancerService && l.writer == "": // the runtime can be tested without the API
-		case unit == templates.ShimService && f.Fault == "unit-down": // each pod gets a shim of its own
+		case unit == templates.ShimService && f.Fault == fault.UnitDown: // each pod gets a shim of its own
 		default:
 			return diagnose.Pod{Finding: f}, nil
 		}
@@ -225,15 +226,15 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	if err != nil {
 		pod.Finding = diagnose.NotTried(err.Error())
 	}
-	if pod.Finding != nil && strings.HasSuffix(pod.Finding.Says, diagnose.StillCreating) && l.starves(ctx, st.Name) {
+	if pod.Creating && l.starves(ctx, st.Name) {
 		pod.Finding = diagnose.NotTried("other pods leave no CPU time for a pod without a CPU request")
 	}
 	if pod.Finding == nil || pod.Log != nil {
 		l.record(i, probeLog, pod.Log)
 	}
-	if pod.Finding != nil && pod.Finding.Fault == "pods-untested" {
+	if pod.Finding != nil && pod.Finding.Fault == fault.PodsUntested {
 		reason := strings.TrimPrefix(pod.Finding.Says, "no pod was tried: ")
-		l.record(i, ProbeAdmission, diagnose.About("", "kubelet-untested", "no regular test pod can be used here: "+reason))
+		l.record(i, ProbeAdmission, diagnose.About("", fault.KubeletUntested, "no regular test pod can be used here: "+reason))
 		ctx, cancel := context.WithTimeout(unlimited, query.PodTimeout) // an API server that hangs has used up the first one
 		defer cancel()
 		return l.hosts.StartPod(ctx, st.Name, "")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -78,7 +79,7 @@ func (l *look) addIgnoredPolicies(ctx context.Context, enforced bool) {
 	}
 	l.read(ctx, func(get kube.Get) {
 		if names, _ := query.NetworkPolicies(get); len(names) > 0 { // the probes report an API server that fails
-			f := diagnose.About("", "policies-ignored", "these NetworkPolicies have no effect: "+prose.ShortList(names))
+			f := diagnose.About("", fault.PoliciesIgnored, "these NetworkPolicies have no effect: "+prose.ShortList(names))
 			l.host(l.answering(inventory.ControlPlane)[0]).found(f)
 		}
 	})

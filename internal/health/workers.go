@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -18,7 +19,7 @@ func (l *look) addClosedWorkers() {
 		}
 	}
 	for _, h := range workers {
-		l.host(h.Name).found(diagnose.About("", "workers-closed", "new pods stay Pending, because each worker is cordoned or has a taint that the inventory lacks"))
+		l.host(h.Name).found(diagnose.About("", fault.WorkersClosed, "new pods stay Pending, because each worker is cordoned or has a taint that the inventory lacks"))
 	}
 }
 

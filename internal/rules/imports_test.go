@@ -19,6 +19,7 @@ const module = "github.com/muster-project/muster/"
 var layers = [][]string{
 	// Helpers.
 	{"internal", "docs"},
+	{"internal/health/fault"},
 	// Formats, and the programs of hosts that know nothing of an install.
 	{"backup", "internal/catalogue"},
 	{"inventory", "remote", "internal/daemon/proxier", "internal/daemon/shim", "deploy", "release"},

@@ -32,8 +32,23 @@ type Event struct {
 	// They are set by a check that asks for them; see Inspect.
 	Present, Difference string `json:",omitempty"`
 	// Refusal is set by such a check if the step would fail, as it only verifies something.
-	Refusal  string   `json:",omitempty"`
-	Cause    string   `json:",omitempty"`
-	Evidence []string `json:",omitempty"`
-	Remedy   string   `json:",omitempty"` // what to do about it, if that is known
+	Refusal  string      `json:",omitempty"`
+	Cause    string      `json:",omitempty"`
+	Broken   *BrokenLink `json:",omitempty"` // why a condition does not hold
+	Evidence []string    `json:",omitempty"`
+	Remedy   string      `json:",omitempty"` // what to do about it, if that is known
+}
+
+// BrokenLink is the first link on the way to a condition that does not work.
+type BrokenLink struct{ Link, Says string }
+
+// FirstBroken is the beginning of the line about a BrokenLink.
+const FirstBroken = "first broken link: "
+
+// Lines returns the broken link, if there is one, and the evidence.
+func (e Event) Lines() []string {
+	if e.Broken == nil {
+		return e.Evidence
+	}
+	return append([]string{FirstBroken + e.Broken.Link + ": " + e.Broken.Says}, e.Evidence...)
 }

@@ -107,7 +107,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 			return nil, err
 		}
 		if steps := slices.Concat(directories(c), volumes(c, h), images, files); len(steps) > 0 {
-			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "image", Steps: steps, Needs: []plan.ID{runtime.Task(h.Name)}})
+			tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Part: "image", Kind: plan.Images, Steps: steps, Needs: []plan.ID{runtime.Task(h.Name)}})
 		}
 		if c.PoliciesPostponed {
 			continue
@@ -125,7 +125,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		}
 		t := plan.Task{Host: c.ControlPlane().Name, Phase: p.Name(), Part: a.Name, Steps: steps, Needs: []plan.ID{begin.ID()}}
 		for _, other := range tasks {
-			if h, _ := c.Host(other.Host); other.Part == "image" && needs(a.Name, h) {
+			if h, _ := c.Host(other.Host); other.Kind == plan.Images && needs(a.Name, h) {
 				t.Needs = append(t.Needs, other.ID(), startsPods(a.Name, other.Host))
 			}
 			if other.Part == catalogue.LocalPath && keepsData(a) { // for its StorageClass

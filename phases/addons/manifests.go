@@ -26,7 +26,7 @@ const workloadTimeout = 10 * time.Minute
 
 // ForManifests reports whether a task is only about the inventory's manifests and charts.
 func ForManifests(t plan.Task) bool {
-	return t.Phase == Phase{}.Name() && (t.Part == manifestsPart || t.Part == "install")
+	return t.Phase == Phase{}.Name() && (t.Part == manifestsPart || t.Kind == plan.Upload)
 }
 
 // manifests returns the tasks that install helm, and the one that applies manifests and charts after the other tasks of the phase.
@@ -51,14 +51,14 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 	if l.accepted.Unreadable != "" { // which does not stop plans that leave these tasks out, such as that of a restore
 		refusal := step.List{manifeststep.ManifestsAccepted{Unreadable: l.accepted.Unreadable}}
 		apply.Steps = refusal
-		return []plan.Task{{Host: first, Phase: p.Name(), Part: "install", Steps: refusal, Needs: []plan.ID{preflight.Task(first)}}, apply}, err
+		return []plan.Task{{Host: first, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: refusal, Needs: []plan.ID{preflight.Task(first)}}, apply}, err
 	}
 	if err != nil || len(l.steps) == 0 {
 		return []plan.Task{apply}, err
 	}
 	var tasks []plan.Task
 	for _, h := range c.ControlPlanes() { // any of them may be the one that uninstalls a release
-		t := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Needs: []plan.ID{preflight.Task(h.Name)}}
+		t := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Needs: []plan.ID{preflight.Task(h.Name)}}
 		if len(c.Settings.Charts) > 0 {
 			helm, err := c.On(h).Programs("helm")
 			if err != nil {

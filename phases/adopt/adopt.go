@@ -251,7 +251,7 @@ func (p planner) certificates() plan.Stage {
 	s.Tasks = append([]plan.Task{authorities, objects}, s.Tasks...)
 	keys := p.task(first, "control-plane", "keys").ID()
 	for i, t := range s.Tasks {
-		if t.Part == "keys" && t.Host != first { // it copies the new key
+		if t.Kind == plan.Keys && t.Host != first { // it copies the new key
 			s.Tasks[i].Needs = append(t.Needs, keys)
 		}
 	}

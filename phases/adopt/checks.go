@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
@@ -91,7 +92,7 @@ func checks() []check {
 	}
 }
 
-func (c check) severity() preflight.Severity {
+func (c check) severity() fault.Severity {
 	if c.kind == warning {
 		return preflight.Warning
 	}

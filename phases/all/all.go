@@ -61,7 +61,12 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		if err != nil {
 			return plan.Plan{}, fmt.Errorf("plan %s: %w", phase.Name(), err)
 		}
-		p.Tasks = append(p.Tasks, tasks...)
+		for _, t := range tasks {
+			if phase, is := phase.(phases.Kinded); is {
+				t.Kind = cmp.Or(t.Kind, phase.Kind())
+			}
+			p.Tasks = append(p.Tasks, t)
+		}
 	}
 	if err := setResources(c.Settings.Resources, p); err != nil {
 		return plan.Plan{}, err

@@ -11,7 +11,6 @@ import (
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/backup"
 	"github.com/muster-project/muster/phases/cert"
-	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )
@@ -33,7 +32,7 @@ func FirstBackup(c phases.Cluster) ([]plan.Task, error) {
 		case preflight.Phase{}.Name(), cert.Phase{}.Name(), backup.Phase{}.Name():
 			return true
 		}
-		return t.Phase == controlplane.Phase{}.Name() && t.Part == "keys"
+		return t.Kind == plan.Keys
 	})
 	for i := range p.Tasks {
 		p.Tasks[i].Lane = ""

@@ -93,7 +93,7 @@ func laneOf(c phases.Cluster, t plan.Task, down bool) plan.Lane {
 		return ""
 	case t.Phase == cert.Phase{}.Name(), t.Phase == renewal.Phase{}.Name(), t.Phase == pools.Phase{}.Name(): // nothing uses their services all the time
 		return ""
-	case backup.KeepsReplicas(t):
+	case (t.Kind == plan.Replicas):
 		return ""
 	case t.Phase == preflight.Phase{}.Name(): // its mounts precede all services
 		return ""

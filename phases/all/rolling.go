@@ -5,7 +5,6 @@ package all
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
@@ -38,21 +37,6 @@ type Rolling struct {
 // RollingPhase is the name of the phase of all tasks of a rollout.
 const RollingPhase = "rolling"
 
-// Parts of the turn of a host, in their order. Those that run on a control plane end with the name of
-// the host.
-const (
-	RollingDrain   = "drain-"
-	RollingEtcd    = "etcd"
-	RollingCommand = "command"
-	RollingReboot  = "reboot"
-	RollingServes  = "serves"
-	RollingReturn  = "return-"
-	rollingGate    = "settled-"
-)
-
-// IsRollingGate reports whether a task is about the cluster, after the turn of some hosts.
-func IsRollingGate(t plan.Task) bool { return strings.HasPrefix(t.Part, rollingGate) }
-
 // Plan returns the turns of hosts: first those with an API server or a member of etcd, one at a time,
 // then the workers, as many at once as may restart services in an apply. The next turn begins when all
 // hosts of the one before have succeeded, and pods that have moved are ready.
@@ -60,7 +44,7 @@ func (r Rolling) Plan(c phases.Cluster, hosts []inventory.Host) plan.Plan {
 	var stages []plan.Stage
 	for _, turn := range Turns(c, hosts) {
 		s := plan.Stage{Gate: plan.Task{
-			Host: c.ControlPlane().Name, Phase: RollingPhase, Part: rollingGate + turn[0].Name, Steps: step.List{
+			Host: c.ControlPlane().Name, Phase: RollingPhase, Part: "settled-" + turn[0].Name, Kind: plan.Settle, Steps: step.List{
 				apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout},
 				apistep.Settled{As: c.AsAdmin(), Except: r.Unsettled, Timeout: rollingTimeout},
 			},
@@ -141,22 +125,22 @@ func hasSlot(slots plan.Slots, turn []inventory.Host, h inventory.Host) bool {
 func (r Rolling) turn(c phases.Cluster, h inventory.Host) []plan.Task {
 	by, drained := without(c, h), slices.Contains(r.Drained, h.Name)
 	var tasks []plan.Task
-	here := func(part string, steps ...step.Step) {
-		tasks = append(tasks, plan.Task{Host: h.Name, Part: part, Steps: steps})
+	here := func(part string, kind plan.TaskKind, steps ...step.Step) {
+		tasks = append(tasks, plan.Task{Host: h.Name, Part: part, Kind: kind, Steps: steps})
 	}
 	if drained {
 		tasks = append(tasks, leave.DrainNode(by, h, r.Drain, false))
 	}
 	if h.Has(inventory.Etcd) && (r.Reboot || !r.Harmless) {
-		here(RollingEtcd, etcdstep.QuorumWithout{Member: h.Name, Timeout: rollingTimeout}, etcdstep.NotLeader{Member: h.Name})
+		here("etcd", plan.Quorum, etcdstep.QuorumWithout{Member: h.Name, Timeout: rollingTimeout}, etcdstep.NotLeader{Member: h.Name})
 	}
 	if len(r.Command) > 0 {
-		here(RollingCommand, hoststep.Command{Argv: r.Command, Run: r.Run})
+		here("command", plan.Command, hoststep.Command{Argv: r.Command, Run: r.Run})
 	}
 	if r.Reboot {
-		here(RollingReboot, hoststep.Reboot{Run: r.Run, IfRequired: r.IfRequired})
+		here("reboot", plan.Reboot, hoststep.Reboot{Run: r.Run, IfRequired: r.IfRequired})
 	}
-	here(RollingServes, serving(c, h)...)
+	here("serves", plan.Serves, serving(c, h)...)
 	if drained {
 		tasks = append(tasks, leave.EndMaintenance(by, h)...)
 	}

@@ -149,13 +149,13 @@ func TestRollingWorkers(t *testing.T) {
 		most, begun := 0, map[string]int{}
 		p := (all.Rolling{Command: []string{"true"}}).Plan(c, c.Hosts)
 		for _, task := range p.Tasks {
-			if all.IsRollingGate(task) {
+			if task.Kind == plan.Settle {
 				most = max(most, begun["a"]+begun["b"])
 				if begun["a"] > 0 && begun["b"] > 0 || down != "" && begun["b"] > 1 {
 					t.Errorf("down %q: %v at once", down, begun)
 				}
 				begun = map[string]int{}
-			} else if task.Part == all.RollingCommand {
+			} else if task.Kind == plan.Command {
 				h, _ := c.Host(task.Host)
 				begun[h.Zone]++
 			}

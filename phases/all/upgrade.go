@@ -5,20 +5,15 @@ package all
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
-	"github.com/muster-project/muster/phases/backup"
-	"github.com/muster-project/muster/phases/cert"
 	"github.com/muster-project/muster/phases/controlplane"
-	"github.com/muster-project/muster/phases/etcd"
 	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/phases/leave"
-	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/secrets"
 	"github.com/muster-project/muster/plan"
 )
@@ -64,31 +59,17 @@ func (u Upgrade) stages() []string {
 // stageOf returns the stage to which a task belongs. Nodes of control planes come before the
 // others, so that no two lanes are drained at the same time.
 func stageOf(c phases.Cluster, t plan.Task) string {
-	switch t.Phase {
-	case preflight.Phase{}.Name(), cert.Phase{}.Name():
+	switch t.Kind {
+	case plan.Prepare, plan.Upload: // images are not among them: a new host has no containerd yet
 		return staging
-	case etcd.Phase{}.Name(), backup.Phase{}.Name():
-		if t.Part != "install" && !backup.KeepsReplicas(t) {
-			return database
-		}
-	case secrets.Phase{}.Name():
+	case plan.Database:
+		return database
+	case plan.Keys, plan.APIServer:
+		return apiServers
+	case plan.Controllers:
 		return controllers
-	case controlplane.Phase{}.Name():
-		switch t.Part {
-		case "", "keys":
-			return apiServers
-		case "events":
-			return database
-		case "install":
-		default:
-			return controllers
-		}
 	}
-	// Images are not among them: a new host has no containerd yet.
-	if t.Part == "install" || strings.HasPrefix(t.Part, "sign-") {
-		return staging
-	}
-	if h, _ := c.Host(t.About()); h.Has(inventory.ControlPlane) && (!runsInPods(t) || t.Part == "image") {
+	if h, _ := c.Host(t.About()); h.Has(inventory.ControlPlane) && (!runsInPods(t) || t.Kind == plan.Images) {
 		return planeNodes
 	}
 	return nodes
@@ -241,7 +222,7 @@ func (u Upgrade) settle(c phases.Cluster, h inventory.Host, tasks []plan.Task) p
 	if slices.ContainsFunc(tasks, func(t plan.Task) bool { return t.ID() == kubelet.Task(h.Name) }) { // not in another phase alone
 		ready.Version = c.Kubernetes
 	}
-	t := plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: leave.MaintenancePhase, Part: "return-" + h.Name, Lane: nodeLane(h), Steps: step.List{
+	t := plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: leave.MaintenancePhase, Part: "return-" + h.Name, Kind: plan.Return, Lane: nodeLane(h), Steps: step.List{
 		ready,
 		apistep.Cordon{As: as, Node: h.Name, Temporary: true},
 		apistep.Settled{As: as, Except: u.Unsettled, Timeout: 5 * time.Minute},

@@ -41,6 +41,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "backup" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Database }
+
 // About is the help text.
 func (Phase) About() string { return "create and test backups on every control plane" }
 

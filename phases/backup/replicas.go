@@ -18,11 +18,6 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-const replicaPart = "replicas"
-
-// KeepsReplicas reports whether a task is about the replicas of its host. No service depends on it.
-func KeepsReplicas(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == replicaPart }
-
 // replicaList returns the file by which a control plane knows who may fetch its backups.
 func replicaList(hosts []inventory.Host) step.File {
 	var names strings.Builder
@@ -37,7 +32,7 @@ func replicaList(hosts []inventory.Host) step.File {
 func (p Phase) replicas(c phases.Cluster, hosts []inventory.Host) ([]plan.Task, error) {
 	var tasks []plan.Task
 	for _, h := range c.Hosts {
-		t := plan.Task{Host: h.Name, Phase: p.Name(), Part: replicaPart}
+		t := plan.Task{Host: h.Name, Phase: p.Name(), Part: "replicas", Kind: plan.Replicas}
 		switch {
 		case slices.ContainsFunc(hosts, func(other inventory.Host) bool { return other.Name == h.Name }):
 			steps, err := replicate(c, h)

@@ -29,6 +29,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "cert" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Prepare }
+
 // About is the help text.
 func (Phase) About() string {
 	return "create the CAs, and a certificate for each program"

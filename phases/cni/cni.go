@@ -73,7 +73,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		return nil, err
 	}
 	folder := step.List{step.Directory{Path: "/opt/cni", Mode: 0o755, Whole: true}}
-	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(folder, plugins, stage), Needs: []plan.ID{preflight.Task(h.Name)}}
+	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: slices.Concat(folder, plugins, stage), Needs: []plan.ID{preflight.Task(h.Name)}}
 	run := plan.Task{
 		Host: h.Name, Phase: p.Name(), Steps: slices.Concat(keep, start),
 		Needs: []plan.ID{install.ID(), cert.Task(h.Name), kubelet.Task(h.Name), balancer.Task(h.Name)},

@@ -35,6 +35,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "control-plane" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Controllers }
+
 // About is the help text.
 func (Phase) About() string {
 	return "run the API server, the controller manager and the scheduler"
@@ -115,13 +118,16 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		return plan.Task{Host: h.Name, Phase: p.Name(), Part: part, Steps: steps, Needs: needs}
 	}
 	install := task("install", stage, preflight.Task(h.Name))
+	install.Kind = plan.Upload
 	// The API server reads them when it starts. They are in this phase, so that any part of a
 	// plan that starts one has them.
 	secrets := task("keys", step.List{keys.Keys(c, h, keys.Now())}, cert.Task(h.Name))
+	secrets.Kind = plan.Keys
 	if creator := c.ControlPlane().Name; h.Name != creator {
 		secrets.Needs = append(secrets.Needs, id(creator, "keys"))
 	}
 	api := task("", server, slices.Concat(etcd.Before(c, h), first(c, h), successors(c, h), []plan.ID{install.ID(), cert.Task(h.Name), secrets.ID()})...)
+	api.Kind = plan.APIServer
 	elect := elected(c, h)
 	tasks, err := withEvents(c, h, api)
 	if err != nil {

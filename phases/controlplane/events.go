@@ -19,7 +19,7 @@ import (
 // withEvents returns the task of a host's API server with those for the etcd of Events. That runs before an API server
 // that uses it, which would not start otherwise, and is removed after the API server has ceased to.
 func withEvents(c phases.Cluster, h inventory.Host, api plan.Task) ([]plan.Task, error) {
-	events := plan.Task{Host: h.Name, Phase: api.Phase, Part: "events"}
+	events := plan.Task{Host: h.Name, Phase: api.Phase, Part: "events", Kind: plan.Database}
 	path := phases.Unit(templates.EventsService)
 	if !c.OwnEvents() {
 		if !c.Installed(h, templates.EventsService) {

@@ -79,7 +79,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		// Every node gets the image, as a replica may be scheduled anywhere, and there may be no
 		// registry to pull it from. It is uploaded last, as a node becomes Ready without it.
 		load := plan.Task{
-			Host: h.Name, Phase: p.Name(), Part: "image", Steps: step.List{image}, Needs: []plan.ID{runtime.Task(h.Name)},
+			Host: h.Name, Phase: p.Name(), Part: "image", Kind: plan.Images, Steps: step.List{image}, Needs: []plan.ID{runtime.Task(h.Name)},
 		}
 		if c.Joins(h) {
 			load.Needs = append(load.Needs, cni.Ready(h.Name))

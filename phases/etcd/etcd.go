@@ -32,6 +32,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "etcd" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Database }
+
 // About is the help text.
 func (Phase) About() string { return "run the members of etcd, with mutual TLS" }
 
@@ -110,7 +113,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 			return nil, err
 		}
 		install := plan.Task{
-			Host: h.Name, Phase: p.Name(), Part: "install", Steps: programs.Stage, Needs: []plan.ID{preflight.Task(h.Name)},
+			Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: programs.Stage, Needs: []plan.ID{preflight.Task(h.Name)},
 		}
 		steps, err := member(c, h)
 		if err != nil {

@@ -44,7 +44,7 @@ func (g Change) Plan(c phases.Cluster) (plan.Plan, error) {
 		if err != nil {
 			return p, err
 		}
-		p.Tasks = append(p.Tasks, plan.Task{Host: h.Name, Phase: ChangePhase, Part: "install", Steps: programs.Stage})
+		p.Tasks = append(p.Tasks, plan.Task{Host: h.Name, Phase: ChangePhase, Part: "install", Kind: plan.Upload, Steps: programs.Stage})
 		switch {
 		case !isMember:
 			others = append(others, plan.Task{Host: h.Name, Phase: ChangePhase, Steps: programs.Use})

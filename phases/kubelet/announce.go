@@ -38,7 +38,7 @@ func AnnounceTogether(c phases.Cluster, p plan.Plan) plan.Plan {
 	for i, t := range slices.Backward(p.Tasks) {
 		h, _ := c.Host(t.For)
 		repaired := (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd)) && slices.Contains(c.Down, h.Name) // see plan.Plan.RepairFirst
-		if t.Phase == all.Phase && t.Part == "announce-"+t.For && !repaired {
+		if t.Kind == plan.Announce && !repaired {
 			entries.Data[h.Name], replaced[t.ID()], first = entry(h), true, i
 			all.Needs = t.Needs // which are the same for all
 		}

@@ -78,7 +78,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		return nil, err
 	}
 	cp := c.ControlPlane().Name
-	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Steps: stage, Needs: []plan.ID{preflight.Task(h.Name)}}
+	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: stage, Needs: []plan.ID{preflight.Task(h.Name)}}
 	if h.Has(inventory.ControlPlane) {
 		// Both install the multi-call binary; the second finds it there.
 		install.Needs = []plan.ID{controlplane.Installed(h.Name)}
@@ -86,7 +86,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	// No task needs this one: the write may have to pass a webhook, whose pod needs the nodes. The kubelet
 	// requests its serving certificate until the approver knows the host.
 	known := plan.Task{
-		Host: cp, For: h.Name, Phase: p.Name(), Part: "announce-" + h.Name, Steps: step.List{announce},
+		Host: cp, For: h.Name, Phase: p.Name(), Part: "announce-" + h.Name, Kind: plan.Announce, Steps: step.List{announce},
 		Needs: []plan.ID{controlplane.Ready(c)},
 	}
 	join := plan.Task{

@@ -42,7 +42,7 @@ func BeginMaintenance(c phases.Cluster, h inventory.Host, d Drain) []plan.Task {
 // pods then stay until another node can take them.
 func DrainNode(c phases.Cluster, h inventory.Host, d Drain, temporary bool) plan.Task {
 	as := c.AsAdmin()
-	return plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "drain-" + h.Name, Steps: step.List{
+	return plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "drain-" + h.Name, Kind: plan.Drain, Steps: step.List{
 		apistep.Cordon{As: as, Node: h.Name, On: true, Temporary: temporary},
 		apistep.Drain{As: as, Node: h.Name, Timeout: d.Timeout, DeleteLocalData: d.DeleteLocalData, DeleteUnmanaged: d.DeleteUnmanaged, Elsewhere: temporary},
 	}}
@@ -71,7 +71,7 @@ func EndMaintenance(c phases.Cluster, h inventory.Host) []plan.Task {
 		return nil
 	}
 	as := c.AsAdmin()
-	return []plan.Task{{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "return-" + h.Name, Steps: step.List{
+	return []plan.Task{{Host: c.ControlPlane().Name, For: h.Name, Phase: MaintenancePhase, Part: "return-" + h.Name, Kind: plan.Return, Steps: step.List{
 		apistep.OutOfService{As: as, Node: h.Name},
 		apistep.NodeReady{As: as, Node: h.Name, Condition: "Ready", Timeout: returnTimeout},
 		apistep.Cordon{As: as, Node: h.Name},

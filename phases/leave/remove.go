@@ -139,6 +139,7 @@ func (r *removal) host(h Host) error {
 		gone = append(gone, apistep.Entries{As: as, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Drop: []string{h.Name}})
 	}
 	add(api, "node", gone)
+	r.tasks[len(r.tasks)-1].Kind = plan.DeleteNode
 	r.nodes = append(r.nodes, before...)
 	return nil
 }

@@ -8,27 +8,25 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/inventory"
 )
 
-// Severity is whether a finding stops the install.
-type Severity string
-
-// Severities.
+// Severities of findings. Only an error stops the install.
 const (
-	Error   Severity = "error"
-	Warning Severity = "warning"
+	Error   = fault.Error
+	Warning = fault.Warning
 )
 
 // Finding is one fault of a host.
 type Finding struct {
-	Host     string   `json:"host"`
-	Check    string   `json:"check"`
-	Severity Severity `json:"severity"`
-	Measured string   `json:"measured"`
-	Wanted   string   `json:"wanted"`
-	Remedy   string   `json:"remedy"`
+	Host     string         `json:"host"`
+	Check    string         `json:"check"`
+	Severity fault.Severity `json:"severity"`
+	Measured string         `json:"measured"`
+	Wanted   string         `json:"wanted"`
+	Remedy   string         `json:"remedy"`
 }
 
 // subject is a host with everything that the checks need.
@@ -54,7 +52,7 @@ type scans struct {
 // check is one check of a host. judge returns what was measured, or "" if the host passes.
 type check struct {
 	name     string
-	severity Severity
+	severity fault.Severity
 	judge    func(subject) string
 	wanted   string
 	remedy   string
@@ -124,7 +122,7 @@ func Names() []string {
 // Explanation describes one check: what it wants, and what to do if a host fails it.
 type Explanation struct {
 	Name     string
-	Severity Severity
+	Severity fault.Severity
 	Wanted   string
 	Remedy   string
 }

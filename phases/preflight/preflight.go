@@ -26,6 +26,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "preflight" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Prepare }
+
 // About is the help text.
 func (Phase) About() string {
 	return "check that the hosts meet the requirements, and claim them"

@@ -53,7 +53,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Steps: programs.Stage, Needs: []plan.ID{preflight.Task(h.Name)}}
+	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: programs.Stage, Needs: []plan.ID{preflight.Task(h.Name)}}
 	run := plan.Task{
 		Host: h.Name, Phase: p.Name(),
 		// The runtime phase has loaded the kernel's side.

@@ -67,7 +67,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		}
 		for _, signer := range signers(c) {
 			tasks = append(tasks, plan.Task{
-				Host: signer.Name, For: h.Name, Phase: p.Name(), Part: "sign-" + h.Name, Steps: step.List{entry},
+				Host: signer.Name, For: h.Name, Phase: p.Name(), Part: "sign-" + h.Name, Kind: plan.Prepare, Steps: step.List{entry},
 				Needs: []plan.ID{preflight.Task(signer.Name)},
 			})
 		}

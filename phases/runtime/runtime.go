@@ -58,7 +58,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	}
 	tools := tools(c)
 	install := plan.Task{
-		Host: h.Name, Phase: p.Name(), Part: "install", Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
+		Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: slices.Concat(programs.Stage, tools.Stage, step.List{check}), Needs: []plan.ID{preflight.Task(h.Name)},
 	}
 	run := plan.Task{Host: h.Name, Phase: p.Name(), Steps: slices.Concat(kernel, programs.Use, tools.Use, service, c.ImageSteps[h.Name]), Needs: []plan.ID{install.ID()}}
 	if units.ImageGuard().Wanted(c.Inventory) {

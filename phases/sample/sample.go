@@ -45,7 +45,7 @@ func Plan(c phases.Cluster) (plan.Plan, error) {
 		if err != nil {
 			return plan.Plan{}, err
 		}
-		load := plan.Task{Host: h.Name, Phase: Name, Part: "image", Steps: step.List{image}}
+		load := plan.Task{Host: h.Name, Phase: Name, Part: "image", Kind: plan.Images, Steps: step.List{image}}
 		if h.Has(inventory.Worker) { // where its pods may run
 			apply.Needs = append(apply.Needs, load.ID())
 			p.Tasks = append(p.Tasks, load)

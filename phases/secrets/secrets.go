@@ -25,6 +25,9 @@ type Phase struct{}
 // Name is the phase's name.
 func (Phase) Name() string { return "secrets" }
 
+// Kind implements phases.Kinded.
+func (Phase) Kind() plan.TaskKind { return plan.Controllers }
+
 // About is the help text.
 func (Phase) About() string { return "encrypt the Secrets in etcd with the current key" }
 

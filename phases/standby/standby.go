@@ -41,7 +41,7 @@ func Stage(c phases.Cluster, whole plan.Plan) ([]plan.Task, error) {
 				steps = append(steps, staged(t.Steps, steps)...)
 			}
 		}
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: Phase, Part: "install", Steps: steps})
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: Phase, Part: "install", Kind: plan.Upload, Steps: steps})
 	}
 	return tasks, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -218,7 +219,7 @@ func (g *Gate) takeBackOn(ctx context.Context, host string, onlyObjects bool) st
 // retest returns the state of a host that was taken back.
 func (g *Gate) retest(ctx context.Context, host string) string {
 	v := g.hosts[host].verdict
-	switch v, err := g.judge(ctx, host, 2*g.Timeout, v != nil && v.findings[0].Fault == "host-unreachable"); {
+	switch v, err := g.judge(ctx, host, 2*g.Timeout, v != nil && v.findings[0].Fault == fault.HostUnreachable); {
 	case err != nil:
 		return "taken back, and not tested: " + err.Error()
 	case v != nil:

@@ -5,7 +5,6 @@ package gate
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -13,7 +12,6 @@ import (
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
-	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/runtime"
@@ -100,7 +98,7 @@ func Widen(p plan.Plan, c phases.Cluster, done func(plan.Plan) map[plan.ID]bool)
 func WidenRolling(p plan.Plan) plan.Plan {
 	p.Tasks = slices.Clone(p.Tasks)
 	for i, t := range p.Tasks {
-		if !all.IsRollingGate(t) && (t.For == "" || strings.HasPrefix(t.Part, all.RollingDrain)) {
+		if t.Kind != plan.Settle && (t.For == "" || t.Kind == plan.Drain) {
 			p.Tasks[i].Lane, p.Tasks[i].Disrupts = rollingLane, true
 		}
 	}

@@ -244,7 +244,7 @@ func (f *fake) Explain(_ context.Context, node, namespace, name string) (string,
 func (f *fake) Service(_ context.Context, to inspect.WayTo) (service.Report, error) {
 	return service.Report{
 		Links:    []service.Link{{Name: "name", State: service.OK, Says: fmt.Sprint("resolves on ", to.Hosts)}, {Name: "endpoints", State: service.Broken, Says: "none is ready" + f.says}},
-		Findings: []service.Finding{{Finding: diagnose.Finding{Link: "endpoints", Says: "no pod is ready", Evidence: []string{"web-2 crashes"}, Remedy: "read its log"}}},
+		Findings: []diagnose.Finding{{Link: "endpoints", Says: "no pod is ready", Evidence: []string{"web-2 crashes"}, Remedy: "read its log"}},
 	}, f.err
 }
 

@@ -86,7 +86,7 @@ func servicePage(r *request) {
 	}}
 	tested.show(r, "From the name to the program", func(s *section, report service.Report) {
 		for _, f := range report.Findings[:min(len(report.Findings), mostFindings)] {
-			s.finding(bad, f.Nodes, f.Finding)
+			s.finding(bad, f.Nodes, f)
 		}
 		if more := len(report.Findings) - mostFindings; more > 0 {
 			s.note(bad, fmt.Sprintf("`muster diagnose service %s/%s` has %d more findings", to.Namespace, to.Name, more))

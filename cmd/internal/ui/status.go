@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/fleet"
-	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	words "github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -209,7 +209,7 @@ const mostFindings = 20
 func findings(s *section, hosts []cluster.Host) {
 	all := cluster.Status{Hosts: hosts}.Issues()
 	stateOf := func(issue cluster.Issue) state {
-		if issue.Severity == diagnose.Error {
+		if issue.Severity == fault.Error {
 			return bad
 		}
 		return warn

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
@@ -25,7 +26,7 @@ func (h prober) socket(as host.Credentials) link {
 	return func(ctx context.Context) *Finding {
 		conn, err := h.Net().Dial(ctx, "tcp", authority(as))
 		if err != nil {
-			return found("api-socket", fmt.Sprintf("no connection from this host to %s: %s", authority(as), reason(ctx, err)))
+			return found(fault.APISocket, fmt.Sprintf("no connection from this host to %s: %s", authority(as), reason(ctx, err)))
 		}
 		_ = conn.Close()
 		return nil
@@ -79,17 +80,17 @@ func (h prober) tls(as host.Credentials) link {
 	return func(ctx context.Context) *Finding {
 		ca, err := os.ReadFile(h.Path(as.CA))
 		if err != nil {
-			return found("api-tls", fmt.Sprintf("the CA that the API server is checked with cannot be read: %v", err))
+			return found(fault.APITLS, fmt.Sprintf("the CA that the API server is checked with cannot be read: %v", err))
 		}
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(ca)
 		dialer := tls.Dialer{Config: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, Time: h.Now}}
 		conn, err := dialer.DialContext(ctx, "tcp", authority(as))
 		if err != nil && reason(ctx, err) == silent {
-			return found("api-checks", fmt.Sprintf("the API server at %s takes connections and does not answer", authority(as)))
+			return found(fault.APIChecks, fmt.Sprintf("the API server at %s takes connections and does not answer", authority(as)))
 		}
 		if err != nil {
-			return found("api-tls", fmt.Sprintf("the certificate of %s is not accepted here: %s", authority(as), reason(ctx, err)),
+			return found(fault.APITLS, fmt.Sprintf("the certificate of %s is not accepted here: %s", authority(as), reason(ctx, err)),
 				"this host's clock says "+h.Now().UTC().Format("2006-01-02 15:04:05 UTC"))
 		}
 		_ = conn.Close()
@@ -118,7 +119,7 @@ func (h prober) checks(as host.Credentials) link {
 			unit = templates.EventsService
 			failing = append(failing, "only the etcd for Events does not answer: "+unit)
 		}
-		return found("api-checks", "the API server runs and is not ready", append(failing, h.log(ctx, unit)...)...)
+		return found(fault.APIChecks, "the API server runs and is not ready", append(failing, h.log(ctx, unit)...)...)
 	}
 }
 
@@ -134,6 +135,6 @@ func (h prober) registers(n apistep.NodeReady) link {
 		if err != nil && !host.IsNotFound(err) {
 			says += ": " + err.Error()
 		}
-		return found("kubelet-silent", says, h.log(ctx, templates.KubeletService)...)
+		return found(fault.KubeletSilent, says, h.log(ctx, templates.KubeletService)...)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -48,11 +49,11 @@ func (h prober) servesAny(own []link) link {
 			if errors.As(err, &file) {
 				err = file.Err
 			}
-			return found("balancer-silent", fmt.Sprintf("muster-balancer runs, but %s cannot be read: %v", templates.BalancerStatusPath, err),
+			return found(fault.BalancerSilent, fmt.Sprintf("muster-balancer runs, but %s cannot be read: %v", templates.BalancerStatusPath, err),
 				h.log(ctx, templates.BalancerService)...)
 		}
 		if age := h.Now().Sub(status.Written); age > balancerSilence {
-			return found("balancer-silent", fmt.Sprintf("muster-balancer runs, but has not updated its status for %s", age.Round(time.Second)),
+			return found(fault.BalancerSilent, fmt.Sprintf("muster-balancer runs, but has not updated its status for %s", age.Round(time.Second)),
 				h.log(ctx, templates.BalancerService)...)
 		}
 		if slices.ContainsFunc(status.Servers, func(s balancer.ServerStatus) bool { return s.State == balancer.Ready }) {
@@ -74,17 +75,17 @@ func noneReady(servers []balancer.ServerStatus) *Finding {
 		}
 		lines = append(lines, line)
 	}
-	return found("api-none-ready", "muster-balancer has no API server that is ready", lines...)
+	return found(fault.APINoneReady, "muster-balancer has no API server that is ready", lines...)
 }
 
 // CutOff is the finding that a node does not reach an API server that others reach.
 func CutOff(server string, address netip.AddrPort, reason string) *Finding {
-	return found("api-cut-off", fmt.Sprintf("this host does not reach the API server of %s at %s, although other hosts do: %s", server, address, reason))
+	return found(fault.APICutOff, fmt.Sprintf("this host does not reach the API server of %s at %s, although other hosts do: %s", server, address, reason))
 }
 
 // NotServing is the finding that no node has a host's API server as ready.
 func NotServing(reason string) *Finding {
-	return found("api-checks", "the API server of this host is not ready: "+reason)
+	return found(fault.APIChecks, "the API server of this host is not ready: "+reason)
 }
 
 // Member returns what is wrong with a host's member of etcd, or nil.
@@ -92,7 +93,7 @@ func Member(m etcd.Member) *Finding {
 	if m.Healthy {
 		return nil
 	}
-	return found("etcd-member", "the etcd member on this host "+m.Problem)
+	return found(fault.EtcdMember, "the etcd member on this host "+m.Problem)
 }
 
 // Database is the finding that a member of etcd has an alarm or is nearly full, or nil.
@@ -101,13 +102,13 @@ func Database(m etcd.Member) *Finding {
 	case warning == "":
 		return nil
 	case slices.ContainsFunc(m.Alarms, func(alarm string) bool { return alarm != etcd.NoSpace }):
-		return found("etcd-member", "the etcd member on this host "+warning)
+		return found(fault.EtcdMember, "the etcd member on this host "+warning)
 	default:
-		return found("etcd-full", "the etcd member on this host "+warning)
+		return found(fault.EtcdFull, "the etcd member on this host "+warning)
 	}
 }
 
 // NoMember is the finding that a host that should have a member of etcd has none.
 func NoMember() *Finding {
-	return found("etcd-member", "etcd has no member on this host")
+	return found(fault.EtcdMember, "etcd has no member on this host")
 }

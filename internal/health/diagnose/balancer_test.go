@@ -74,7 +74,7 @@ func TestLocalAPIAddress(t *testing.T) {
 			w := newWorld(t)
 			w.balanced(0, balancer.Ready)
 			c.spoil(w)
-			if f := w.ready(); f.Fault != c.fault || f.Says != c.says {
+			if f := w.ready(); string(f.Fault) != c.fault || f.Says != c.says {
 				t.Errorf("found %+v", f)
 			}
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/cri"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
@@ -91,9 +92,9 @@ func Wait(ctx context.Context, on *host.Host, c step.Condition) Finding {
 	asking, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
 	if done, _ := c.Done(asking, on); !done { // the error of the step has the reason
-		return *found("not-met", fmt.Sprintf("the step still waits until %s", c), evidence...)
+		return *found(fault.NotMet, fmt.Sprintf("the step still waits until %s", c), evidence...)
 	}
-	return *found("slow", fmt.Sprintf("everything works now, but it took longer than %s", c.Within()), evidence...)
+	return *found(fault.Slow, fmt.Sprintf("everything works now, but it took longer than %s", c.Within()), evidence...)
 }
 
 // Local checks what a host needs to run pods, without the API.
@@ -133,7 +134,7 @@ func (h prober) rollout(c apistep.Rollout) []link {
 func (h prober) object(c apistep.ObjectReady) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
-			return found("object-not-ready", fmt.Sprintf("%s is not %s: %v", c.Name, c.Condition, err))
+			return found(fault.ObjectNotReady, fmt.Sprintf("%s is not %s: %v", c.Name, c.Condition, err))
 		}
 		return nil
 	}
@@ -143,7 +144,7 @@ func (h prober) object(c apistep.ObjectReady) link {
 func (h prober) admitted(c apistep.Admitted) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
-			return found("object-refused", fmt.Sprintf("no object can be created in %s: %v", c.Object.Path, err))
+			return found(fault.ObjectRefused, fmt.Sprintf("no object can be created in %s: %v", c.Object.Path, err))
 		}
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/internal/step/apistep"
 )
@@ -49,7 +50,7 @@ func (h prober) servers(c apistep.Resolves) link {
 				continue
 			}
 			if err := Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
-				return found("dns-pod", fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err)))
+				return found(fault.DNSPod, fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err)))
 			}
 		}
 		return nil
@@ -60,7 +61,7 @@ func (h prober) servers(c apistep.Resolves) link {
 func (h prober) service(c apistep.Resolves) link {
 	return func(ctx context.Context) *Finding {
 		if err := Lookup(ctx, (&net.Dialer{}).DialContext, c.Server, c.Name); err != nil {
-			return found("dns-service", fmt.Sprintf("CoreDNS answers at its pods' addresses and not at %s: %s", c.Server, reason(ctx, err)),
+			return found(fault.DNSService, fmt.Sprintf("CoreDNS answers at its pods' addresses and not at %s: %s", c.Server, reason(ctx, err)),
 				h.log(ctx, "muster-proxier.service")...)
 		}
 		return nil

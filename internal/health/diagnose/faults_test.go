@@ -150,7 +150,7 @@ func TestFaults(t *testing.T) {
 		t.Run(r.fault, func(t *testing.T) {
 			w := newWorld(t)
 			f := r.find(w)
-			if f == nil || f.Fault != r.fault || !strings.Contains(strings.Join(f.Evidence, "\n"), r.evidence) {
+			if f == nil || string(f.Fault) != r.fault || !strings.Contains(strings.Join(f.Evidence, "\n"), r.evidence) {
 				t.Fatalf("found %+v, want %s with %q", f, r.fault, r.evidence)
 			}
 			// Ports and folders differ from run to run.
@@ -163,7 +163,7 @@ func TestFaults(t *testing.T) {
 	if !t.Failed() {
 		page := append(diagnosetest.Document(t, preface, diagnose.ChainFaults, said), "\n## Further findings of muster status\n\nSUBJECT stands for the unit, directory or node that the finding names.\n"...)
 		for _, f := range diagnose.ProbeFaults {
-			page = fmt.Appendf(page, "\n### %s\n\n**You see:** %s.\n\n**Do:** %s.\n", f.Name, f.Symptom, f.Remedy)
+			page = fmt.Appendf(page, "\n### %s\n\n**You see:** %s.\n\n**Do:** %s.\n", string(f.Code), f.Symptom, f.Remedy)
 		}
 		golden.Equal(t, "../../../../docs/troubleshooting.md", page)
 	}
@@ -192,7 +192,7 @@ func TestSlow(t *testing.T) {
 	w := newWorld(t)
 	w.API.Put("/readyz", "ok")
 	f := diagnose.Wait(t.Context(), w.Host, apistep.Ready{As: w.as, Path: "/readyz", Timeout: time.Minute})
-	if f.Fault != "slow" || f.Remedy == "" || !strings.HasPrefix(f.Lines()[0], "first broken link: host: everything works now") {
+	if f.Fault != "slow" || f.Remedy == "" || f.Link != "host" || !strings.HasPrefix(f.Says, "everything works now") {
 		t.Errorf("%+v", f)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -33,10 +34,10 @@ func (h prober) pods(as host.Credentials, namespace, deployment string) link {
 	return func(ctx context.Context) *Finding {
 		pods, err := h.podsOf(ctx, as, namespace, deployment)
 		if err != nil {
-			return found("api-checks", fmt.Sprintf("the API server does not list the pods of %s: %v", namespace, err))
+			return found(fault.APIChecks, fmt.Sprintf("the API server does not list the pods of %s: %v", namespace, err))
 		}
 		if len(pods) == 0 {
-			return found("pod-waiting", fmt.Sprintf("no pod has been created for %s/%s", namespace, deployment))
+			return found(fault.PodWaiting, fmt.Sprintf("no pod has been created for %s/%s", namespace, deployment))
 		}
 		for _, p := range pods {
 			for _, c := range p.Status.ContainerStatuses {
@@ -59,12 +60,12 @@ func (h prober) crashing(ctx context.Context, as host.Credentials, p objects.Pod
 	log := h.podLog(ctx, as, p, c)
 	where := fmt.Sprintf("%s on %s", p.Metadata.Name, p.Spec.NodeName)
 	if mentions(log, "plugin/loop") != "" {
-		return found("dns-loop", where+" exited because it queries itself: the host's resolv.conf points to a local name server", log...)
+		return found(fault.DNSLoop, where+" exited because it queries itself: the host's resolv.conf points to a local name server", log...)
 	}
 	if mentions(log, noSpace) != "" {
-		return found("disk-full", where+" ended: "+noSpace, log...)
+		return found(fault.DiskFull, where+" ended: "+noSpace, log...)
 	}
-	return found("pod-crashing", fmt.Sprintf("%s ended %s", where, objects.Times(max(c.RestartCount, 1))), log...)
+	return found(fault.PodCrashing, fmt.Sprintf("%s ended %s", where, objects.Times(max(c.RestartCount, 1))), log...)
 }
 
 // podLog reads a container's log from the API, of the previous run if that
@@ -122,8 +123,8 @@ func (h prober) waiting(ctx context.Context, as host.Credentials, p objects.Pod)
 		where += " on " + p.Spec.NodeName
 	}
 	events := h.events(ctx, as, p)
-	fault := classify(strings.Join(events, "\n"), "pod-waiting")
-	return found(fault, where+" has not started: "+says[0], append(says[1:], events...)...)
+	code := classify(strings.Join(events, "\n"), fault.PodWaiting)
+	return found(code, where+" has not started: "+says[0], append(says[1:], events...)...)
 }
 
 // events returns the last warnings about a pod.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
@@ -19,11 +20,11 @@ import (
 func (h prober) answers(ctx context.Context) *Finding {
 	status, err := h.runtime.Status(ctx)
 	if err != nil {
-		return found("cri-silent", fmt.Sprintf("containerd runs and does not answer at %s: %s", templates.ContainerdSocket, Reason(err)),
+		return found(fault.CRISilent, fmt.Sprintf("containerd runs and does not answer at %s: %s", templates.ContainerdSocket, Reason(err)),
 			h.log(ctx, templates.ContainerdService)...)
 	}
 	if status.Ready != "" {
-		return found("cri-silent", "containerd reports that it is not ready: "+status.Ready, h.log(ctx, templates.ContainerdService)...)
+		return found(fault.CRISilent, "containerd reports that it is not ready: "+status.Ready, h.log(ctx, templates.ContainerdService)...)
 	}
 	return nil
 }
@@ -35,7 +36,7 @@ func (h prober) network(ctx context.Context) *Finding {
 		return h.answers(ctx)
 	}
 	if status.Network != "" {
-		return found("cni-missing", "containerd has no network for pods: "+status.Network, h.log(ctx, templates.FlanneldService)...)
+		return found(fault.CNIMissing, "containerd has no network for pods: "+status.Network, h.log(ctx, templates.FlanneldService)...)
 	}
 	return nil
 }
@@ -100,7 +101,7 @@ func (n Node) TakesPods() bool {
 func (n Node) Lost() *Finding {
 	for _, c := range n.Status.Conditions {
 		if c.Type == "Ready" && c.Status == "Unknown" && !n.outOfService() {
-			return found("node-lost", fmt.Sprintf("%s has not reported to the API server since %s either: its StatefulSet pods and its pods with volumes "+
+			return found(fault.NodeLost, fmt.Sprintf("%s has not reported to the API server since %s either: its StatefulSet pods and its pods with volumes "+
 				"do not start elsewhere", n.Metadata.Name, c.LastTransitionTime.UTC().Format("2006-01-02 15:04 UTC")))
 		}
 	}
@@ -117,44 +118,47 @@ func (n Node) hasTaint(key string) bool {
 // Finding returns why a node gets no new pods, or nil.
 func (n Node) Finding() *Finding {
 	if n.outOfService() {
-		return found("node-out-of-service", n.Metadata.Name+" is marked as powered off: its pods and their volumes were moved to other nodes")
+		return found(fault.NodeOutOfService, n.Metadata.Name+" is marked as powered off: its pods and their volumes were moved to other nodes")
 	}
 	for _, c := range n.Status.Conditions {
 		if strings.HasSuffix(c.Type, "Pressure") && c.Status == "True" {
-			name := "node-pressure"
+			name := fault.NodePressure
 			if c.Type == "DiskPressure" {
-				name = "disk-full"
+				name = fault.DiskFull
 			}
 			return found(name, fmt.Sprintf("%s takes no new pods (%s): %s", n.Metadata.Name, c.Type, c.Message))
 		}
 	}
 	for _, c := range n.Status.Conditions {
 		if c.Type == "Ready" && c.Status != "True" {
-			return found(classify(c.Message, "kubelet-silent"), fmt.Sprintf("%s is not ready: %s", n.Metadata.Name, c.Message))
+			return found(classify(c.Message, fault.KubeletSilent), fmt.Sprintf("%s is not ready: %s", n.Metadata.Name, c.Message))
 		}
 	}
 	if n.hasTaint("node.cloudprovider.kubernetes.io/uninitialized") {
-		return found("node-uninitialized", n.Metadata.Name+" takes no pods until a cloud controller manager has initialized it")
+		return found(fault.NodeUninitialized, n.Metadata.Name+" takes no pods until a cloud controller manager has initialized it")
 	}
 	if n.Spec.Unschedulable {
-		return found("node-cordoned", n.Metadata.Name+" is cordoned, and gets no new pods")
+		return found(fault.NodeCordoned, n.Metadata.Name+" is cordoned, and gets no new pods")
 	}
 	return nil
 }
 
 // Start returns the finding for the runtime's error about a pod that does not
 // start.
-func Start(says string) *Finding { return found(classify(says, "pod-sandbox"), says) }
+func Start(says string) *Finding { return found(classify(says, fault.PodSandbox), says) }
 
 // classify returns the fault that matches a message of containerd or the kubelet
 // about a pod that does not start.
-func classify(message, otherwise string) string {
-	for _, c := range []struct{ text, fault string }{
-		{noSpace, "disk-full"},
-		{"cni plugin not initialized", "cni-missing"},
-		{"setup network for sandbox", "cni-broken"},
-		{"plugin type=", "cni-broken"},
-		{"no pod gets a network", "cni-broken"},
+func classify(message string, otherwise fault.Code) fault.Code {
+	for _, c := range []struct {
+		text  string
+		fault fault.Code
+	}{
+		{noSpace, fault.DiskFull},
+		{"cni plugin not initialized", fault.CNIMissing},
+		{"setup network for sandbox", fault.CNIBroken},
+		{"plugin type=", fault.CNIBroken},
+		{"no pod gets a network", fault.CNIBroken},
 	} {
 		if strings.Contains(message, c.text) {
 			return c.fault

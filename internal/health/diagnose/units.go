@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -32,16 +32,16 @@ func (h prober) unit(name string) link {
 		}
 		state, err := h.Units.State(ctx, name)
 		if err != nil {
-			return About(name, "unit-down", fmt.Sprintf("systemd does not report the state of %s: %v", name, err))
+			return About(name, fault.UnitDown, fmt.Sprintf("systemd does not report the state of %s: %v", name, err))
 		}
 		if state.Active {
 			return nil
 		}
 		log := h.log(ctx, name)
 		if full := mentions(log, noSpace); full != "" {
-			return found("disk-full", fmt.Sprintf("%s does not run (%s): %s", name, state.Sub, noSpace), log...)
+			return found(fault.DiskFull, fmt.Sprintf("%s does not run (%s): %s", name, state.Sub, noSpace), log...)
 		}
-		return About(name, "unit-down", fmt.Sprintf("%s does not run (%s)", name, state.Sub), log...)
+		return About(name, fault.UnitDown, fmt.Sprintf("%s does not run (%s)", name, state.Sub), log...)
 	}
 }
 
@@ -138,7 +138,7 @@ func (h prober) environment(as host.Credentials) link {
 			return nil
 		}
 		if proxy := proxyFor(string(env), as.Server); proxy != "" {
-			return found("kubelet-proxy", fmt.Sprintf("the kubelet uses the proxy %s to reach the API server %s", proxy, as.Server))
+			return found(fault.KubeletProxy, fmt.Sprintf("the kubelet uses the proxy %s to reach the API server %s", proxy, as.Server))
 		}
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 )
@@ -14,18 +15,18 @@ import (
 // OtherVersion is the finding that a program has another version than the newest API server, and one that
 // the version skew policy allows.
 func OtherVersion(program, has, newest string) *Finding {
-	return found("other-version", fmt.Sprintf("%s has version %s, and the newest API server %s", program, has, newest))
+	return found(fault.OtherVersion, fmt.Sprintf("%s has version %s, and the newest API server %s", program, has, newest))
 }
 
 // VersionSkew is the finding that a program violates the version skew policy.
-func VersionSkew(violation error) *Finding { return found("version-skew", violation.Error()) }
+func VersionSkew(violation error) *Finding { return found(fault.VersionSkew, violation.Error()) }
 
 // version checks the version that a condition waits for.
 func (h prober) version(c step.Condition) link {
 	return func(ctx context.Context) *Finding {
 		var other *apistep.VersionError
 		if _, err := c.Done(ctx, h.Host); errors.As(err, &other) {
-			return found("other-version", other.Error())
+			return found(fault.OtherVersion, other.Error())
 		}
 		return nil
 	}
@@ -35,7 +36,7 @@ func (h prober) version(c step.Condition) link {
 func (h prober) settled(c apistep.Settled) link {
 	return func(ctx context.Context) *Finding {
 		if _, err := c.Done(ctx, h.Host); err != nil {
-			return found("workload-not-ready", err.Error())
+			return found(fault.WorkloadNotReady, err.Error())
 		}
 		return nil
 	}

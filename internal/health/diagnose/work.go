@@ -9,31 +9,29 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/step/hoststep"
 )
 
-// StillCreating ends the finding about a test pod that the kubelet has accepted, and has neither started nor warned about.
-const StillCreating = "the kubelet is still creating the test pod"
-
 // NotCreated is the finding that the API server fails to create an object of a kind.
 func NotCreated(kind string, err error) *Finding {
-	fault := "writes-fail"
+	code := fault.WritesFail
 	if host.IsWebhookDown(err) {
-		fault = "webhook-down"
+		code = fault.WebhookDown
 	}
-	return found(fault, "no "+kind+" can be created", err.Error())
+	return found(code, "no "+kind+" can be created", err.Error())
 }
 
 // Idle is the finding that the controller manager or the scheduler does not act.
 func Idle(program string, err error) *Finding {
-	f := found("program-idle", program+" does not act", err.Error())
+	f := found(fault.ProgramIdle, program+" does not act", err.Error())
 	f.Remedy = strings.ReplaceAll(f.Remedy, "PROGRAM", program)
 	return f
 }
 
 // TestDenied is the finding that a policy keeps muster from testing a program.
 func TestDenied(program string, err error) *Finding {
-	return found("work-untested", program+" is not tested, because the API server denied the test object", err.Error())
+	return found(fault.WorkUntested, program+" is not tested, because the API server denied the test object", err.Error())
 }
 
 // Stray is the finding that pods have addresses of another subnet, or nil without any.
@@ -41,7 +39,7 @@ func Stray(pods []hoststep.StrayPod) *Finding {
 	if len(pods) == 0 {
 		return nil
 	}
-	f := found("pods-stray", "pods have addresses outside the subnet of their node")
+	f := found(fault.PodsStray, "pods have addresses outside the subnet of their node")
 	for _, p := range pods {
 		f.Evidence = append(f.Evidence, p.String())
 	}
@@ -53,7 +51,7 @@ func OutsideNetwork(address netip.Addr, networks []netip.Prefix) *Finding {
 	if slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(address) }) {
 		return nil
 	}
-	f := found("cni-broken", fmt.Sprintf("a pod got the address %s, which is outside network.pods %s", address, networks))
+	f := found(fault.CNIBroken, fmt.Sprintf("a pod got the address %s, which is outside network.pods %s", address, networks))
 	f.Remedy = "give your network that range, and delete the pods with other addresses; `muster help network` has the settings of Calico and Cilium"
 	return f
 }

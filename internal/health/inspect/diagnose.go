@@ -152,5 +152,5 @@ func (t tester) Names(ctx context.Context) *diagnose.Finding {
 	if err != nil || event == nil {
 		return nil // it cannot be asked, or the name resolves there
 	}
-	return diagnose.Parse(event.Evidence, event.Remedy)
+	return diagnose.OfEvent(*event)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
@@ -36,14 +37,14 @@ func disks(h *host.Host, present []units.Service) *diagnose.Finding {
 			continue
 		}
 		if err := unix.Access(h.Path(dir), unix.W_OK); err != nil {
-			f := diagnose.About(dir, "disk-read-only", fmt.Sprintf("%s cannot be written: %v", dir, err))
+			f := diagnose.About(dir, fault.DiskReadOnly, fmt.Sprintf("%s cannot be written: %v", dir, err))
 			if errors.Is(err, unix.EPERM) { // access(2)
 				f.Remedy = "`chattr -i " + dir + "` on HOST removes its immutable flag"
 			}
 			return f
 		}
 		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree || stat.Files > 0 && stat.Ffree == 0 {
-			return diagnose.About(dir, "disk-full", "the file system that holds "+dir+" is full")
+			return diagnose.About(dir, fault.DiskFull, "the file system that holds "+dir+" is full")
 		}
 	}
 	return nil
@@ -56,7 +57,7 @@ func conntrack(h *host.Host) *diagnose.Finding {
 	if limit == 0 || used*10 < limit*9 {
 		return nil
 	}
-	return diagnose.About("", "conntrack-full", fmt.Sprintf("the conntrack table has %d of %d entries, and the kernel drops new connections when it is full", used, limit))
+	return diagnose.About("", fault.ConntrackFull, fmt.Sprintf("the conntrack table has %d of %d entries, and the kernel drops new connections when it is full", used, limit))
 }
 
 // upstream finds pods of CoreDNS that forward to name servers which the host no longer has.
@@ -65,7 +66,7 @@ func upstream(h *host.Host) *diagnose.Finding {
 	if len(pods) == 0 {
 		return nil
 	}
-	return diagnose.About("", "dns-upstream", "CoreDNS still has the former name servers of this host", pods...)
+	return diagnose.About("", fault.DNSUpstream, "CoreDNS still has the former name servers of this host", pods...)
 }
 
 func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
@@ -83,7 +84,7 @@ func refusedNode(h *host.Host, err error) *diagnose.Finding {
 		return diagnose.Absent(field(h, facts.ClusterFile, "host"))
 	}
 	if status, ok := errors.AsType[*host.StatusError](err); ok && status.Code == http.StatusForbidden {
-		return diagnose.About("", "kubelet-silent", "the kubelet may not read its Node", err.Error())
+		return diagnose.About("", fault.KubeletSilent, "the kubelet may not read its Node", err.Error())
 	}
 	return nil
 }
@@ -93,7 +94,7 @@ func heartbeat(ctx context.Context, h *host.Host) *diagnose.Finding {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := repeat(ctx, h, hasLease, timeout); err != nil {
-		return diagnose.About("", "heartbeat-lost", "the kubelet's heartbeats do not arrive", err.Error())
+		return diagnose.About("", fault.HeartbeatLost, "the kubelet's heartbeats do not arrive", err.Error())
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/cri"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
@@ -38,7 +39,7 @@ type job struct {
 	try attempt
 	// failure completes "UNIT is active, but". With a fault of its own it is a whole clause.
 	failure string
-	fault   string
+	fault   fault.Code
 }
 
 type attempt func(context.Context, *host.Host) error
@@ -46,7 +47,7 @@ type attempt func(context.Context, *host.Host) error
 // jobs has an entry for each unit of package services. What needs several hosts, such as a pod's way to a new Service, is tested by
 // internal/health.
 var jobs = map[string]job{
-	templates.EtcdService:              {try: answers(etcd.DefaultMetricsURL + "/readyz"), failure: "its member of etcd serves no consistent read", fault: "etcd-member"},
+	templates.EtcdService:              {try: answers(etcd.DefaultMetricsURL + "/readyz"), failure: "its member of etcd serves no consistent read", fault: fault.EtcdMember},
 	templates.EventsService:            {try: reads(asAdmin, kube.In(kube.Events, kube.System)+"?limit=1"), failure: "Events cannot be read"},
 	templates.APIServerService:         {try: reads(asAdmin, kube.Namespaces+"/"+kube.System), failure: "it returns no object"},
 	templates.ControllerManagerService: {try: answers("https://127.0.0.1:10257/healthz"), failure: "its health check fails"},
@@ -54,7 +55,7 @@ var jobs = map[string]job{
 	templates.ApproverService:          {try: reads(as("approver"), approver.HostsPath), failure: "it cannot read the hosts whose requests it approves"},
 	templates.VIPService:               {try: virtualAddresses, failure: "api.vip accepts no connection"},
 	templates.AddressesService:         {try: reads(as("addresses"), kube.Pods+"?limit=1"), failure: "it cannot read the pods that need addresses"},
-	templates.BackupTimer:              {try: canStart(templates.BackupService, templates.BackupConfigPath), failure: "the next backup cannot start", fault: "backup-fails"},
+	templates.BackupTimer:              {try: canStart(templates.BackupService, templates.BackupConfigPath), failure: "the next backup cannot start", fault: fault.BackupFails},
 	templates.BalancerService:          {try: relays, failure: "it relays no request to an API server"},
 	templates.ShimService:              {try: succeeds(templates.BinDir+"/containerd-shim-muster-v2", "status"), failure: "it does not answer"},
 	templates.ImageGuardService:        {try: answers(templates.ImageGuardURL() + "/v2/"), failure: "it does not answer containerd"},
@@ -64,10 +65,10 @@ var jobs = map[string]job{
 	templates.ReconcilerService:        {try: reconciles, failure: "it does not check the pod network"},
 	templates.ProxierService:           {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
 	templates.KubeProxyService:         {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
-	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies are not enforced here", fault: "addon-down"},
+	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies are not enforced here", fault: fault.AddonDown},
 	templates.SignerService:            {try: signs, failure: "it does not answer"},
 	workerpool.Unit:                    {try: runsPools, failure: "it does not keep the pools at their size"},
-	templates.RenewTimer:               {try: reachesSigner, failure: "this host will not be able to renew its certificates", fault: "renewal"},
+	templates.RenewTimer:               {try: reachesSigner, failure: "this host will not be able to renew its certificates", fault: fault.Renewal},
 }
 
 var (

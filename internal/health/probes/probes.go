@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
@@ -43,9 +44,9 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 		results["node"] = f
 	}
 	all.Wait()
-	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != "unit-down" }) {
+	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != fault.UnitDown }) {
 		for i, s := range present {
-			if f := findings[i]; f == nil || f.Fault != "unit-frozen" { // whose queue of connections may be full
+			if f := findings[i]; f == nil || f.Fault != fault.UnitFrozen { // whose queue of connections may be full
 				all.Go(func() { findings[i] = cmp.Or(blocked(ctx, h, s), f) })
 			}
 		}
@@ -138,7 +139,7 @@ func blocked(ctx context.Context, h *host.Host, s units.Service) *diagnose.Findi
 		if err == nil {
 			_ = conn.Close() // nothing was sent
 		} else if os.IsTimeout(err) && ctx.Err() == nil {
-			return diagnose.About(s.Unit, "port-blocked", fmt.Sprintf("this host drops connections to TCP port %d of %s", p.Number, s.Unit))
+			return diagnose.About(s.Unit, fault.PortBlocked, fmt.Sprintf("this host drops connections to TCP port %d of %s", p.Number, s.Unit))
 		}
 	}
 	return nil
@@ -148,13 +149,13 @@ func blocked(ctx context.Context, h *host.Host, s units.Service) *diagnose.Findi
 func frozen(h *host.Host, unit string) *diagnose.Finding {
 	group := "/sys/fs/cgroup/system.slice/" + unit
 	if read(h, group+"/cgroup.freeze") == "1" {
-		f := diagnose.About(unit, "unit-frozen", unit+" is frozen")
+		f := diagnose.About(unit, fault.UnitFrozen, unit+" is frozen")
 		f.Remedy = "`systemctl thaw " + unit + "` on HOST lets it continue"
 		return f
 	}
 	for pid := range strings.FieldsSeq(read(h, group+"/cgroup.procs")) {
 		if strings.Contains(read(h, "/proc/"+pid+"/status"), "\nState:\tT") {
-			return diagnose.About(unit, "unit-frozen", fmt.Sprintf("%s is frozen: a signal has stopped its process %s", unit, pid))
+			return diagnose.About(unit, fault.UnitFrozen, fmt.Sprintf("%s is frozen: a signal has stopped its process %s", unit, pid))
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/plan"
 )
 
 type removeOptions struct {
@@ -108,7 +109,7 @@ func printLeaving(c *session.Session, r cluster.Result) {
 		name := t.Task.About()
 		switch {
 		case t.Err != nil:
-		case t.Task.Part == "node-"+name:
+		case t.Task.Kind == plan.DeleteNode:
 			printGone(c, name)
 		case t.Task.Part != "":
 		case len(r.Differences[name]) == 0:

@@ -24,7 +24,6 @@ import (
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/system/userdir"
 	"github.com/muster-project/muster/internal/text/prose"
-	"github.com/muster-project/muster/phases/all"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -158,7 +157,7 @@ func newHostOutput(out io.Writer, clusterName string, g cluster.Rolling) (*hostO
 
 // event takes the events of a run.
 func (o *hostOutput) event(e plan.Event) {
-	if e.Kind != plan.StepReported || e.Step.State != step.Waiting || e.Task.Part != all.RollingCommand || e.Step.Cause == "" {
+	if e.Kind != plan.StepReported || e.Step.State != step.Waiting || e.Task.Kind != plan.Command || e.Step.Cause == "" {
 		return
 	}
 	for line := range strings.Lines(e.Step.Cause) {

@@ -114,7 +114,7 @@ func printConnectivity(out io.Writer, r connectivity.Report) error {
 	}
 	var parts []string
 	for _, f := range r.Findings {
-		parts = append(parts, render.FindingText(prose.ShortList(f.Nodes), f.Finding))
+		parts = append(parts, render.FindingText(prose.ShortList(f.Nodes), f))
 	}
 	_, err := io.WriteString(out, below+strings.Join(parts, "\n"))
 	return err

@@ -34,10 +34,10 @@ func TestPrintConnectivity(t *testing.T) {
 		large.Nodes[2*i].Pods.Reached--
 	}
 	large.Nodes[0].MTU = 0
-	large.Findings = []connectivity.Finding{
-		{Nodes: []string{"worker-500"}, Finding: *diagnose.Faults().Found("pods-apart", "pods here and on 20 other nodes do not reach each other",
-			"from worker-1 to worker-500 (10.244.7.2): no answer", "and 39 more, which -o json lists")},
-		{Nodes: []string{"worker-7", "worker-8", "worker-9", "worker-10", "worker-11", "worker-12"}, Finding: *diagnose.OtherRelease()},
+	large.Findings = []diagnose.Finding{
+		diagnose.Faults().Found("pods-apart", "pods here and on 20 other nodes do not reach each other",
+			"from worker-1 to worker-500 (10.244.7.2): no answer", "and 39 more, which -o json lists").On("worker-500"),
+		diagnose.OtherRelease().On("worker-7", "worker-8", "worker-9", "worker-10", "worker-11", "worker-12"),
 	}
 	for name, r := range map[string]connectivity.Report{"connectivity": small, "connectivity-large": large} {
 		var out bytes.Buffer

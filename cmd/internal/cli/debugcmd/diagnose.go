@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/diagnose/stuck"
 	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -96,7 +97,7 @@ func printService(out io.Writer, r service.Report) error {
 	t.AppendHeader(table.Row{"LINK", "STATE", r.Service})
 	for _, l := range r.Links {
 		says := l.Says
-		if slices.ContainsFunc(r.Findings, func(f service.Finding) bool { return f.Says == says }) {
+		if slices.ContainsFunc(r.Findings, func(f diagnose.Finding) bool { return f.Says == says }) {
 			says = "see below"
 		}
 		t.AppendRow(table.Row{l.Name, states[l.State], says})
@@ -110,9 +111,9 @@ func printService(out io.Writer, r service.Report) error {
 	for i, f := range r.Findings {
 		about := prose.ShortList(f.Nodes)
 		if i == 0 {
-			about = strings.TrimSuffix(diagnose.FirstBroken+about, ": ")
+			about = strings.TrimSuffix(step.FirstBroken+about, ": ")
 		}
-		below.WriteString("\n" + render.FindingText(about, f.Finding))
+		below.WriteString("\n" + render.FindingText(about, f))
 	}
 	_, err := io.WriteString(out, below.String())
 	return err
@@ -210,7 +211,7 @@ func printStuckObjects(out io.Writer, r stuck.Report) error {
 			names = append(names, o.String())
 		}
 		f.Link = "" // the objects say it
-		parts = append(parts, render.FindingText(prose.ShortList(names), f.Finding))
+		parts = append(parts, render.FindingText(prose.ShortList(names), f))
 	}
 	if len(r.Findings) == 0 {
 		parts = append(parts, "Nothing is stuck.\n")

@@ -38,7 +38,7 @@ func TestPrintService(t *testing.T) {
 		Remedy: "read the lines above, correct the cause, then run `muster apply`; `journalctl -u UNIT` has more"}
 	ill.Links[5] = service.Link{Name: "proxier", State: service.Broken, Says: proxier.Says}
 	ill.Links[6] = service.Link{Name: "connections", State: service.Broken, Says: down.Says}
-	ill.Works, ill.Findings = false, []service.Finding{{Finding: *proxier, Nodes: []string{"w-2"}}, {Finding: *down}}
+	ill.Works, ill.Findings = false, []diagnose.Finding{proxier.On("w-2"), *down}
 	half, none := good, service.Node{DNS: service.Count{Of: 1}, Proxier: service.Count{Of: 1}, ClusterIP: service.Count{Of: 1}, NodePort: service.Count{Of: 1}, Endpoints: all}
 	half.Endpoints.Reached = 1
 	ill.Nodes = []service.Node{node("cp-1", half), node("cp-2", half), node("w-1", half), node("w-2", none), {Name: "w-3", Problem: "reach 192.0.2.4:22: no answer within 15s"}}
@@ -53,14 +53,17 @@ func TestPrintService(t *testing.T) {
 }
 
 func TestPrintStuck(t *testing.T) {
-	var pods []stuck.Object
-	for _, name := range []string{"db-0", "db-1", "web-1", "web-2", "web-3", "web-4", "web-5"} {
-		pods = append(pods, stuck.Object{Kind: "pod", Namespace: "shop", Name: name, Since: time.Unix(0, 0)})
+	with := func(f diagnose.Finding, objects []diagnose.Object) diagnose.Finding {
+		f.Objects = objects
+		return f
 	}
-	r := stuck.Report{Unread: []string{"read /apis/example.org/v1/widgets: API server: 500: conversion webhook for example.org/v1, Kind=Widget failed"}, Findings: []stuck.Finding{
-		{Finding: *stuck.Faults().Found("pod-node-lost", "node w-2 does not report to the API server"), Objects: pods},
-		{Finding: *stuck.Faults().Found("namespace-not-empty", "the namespace has objects that are not deleted yet", "Some resources are remaining: widgets.example.org has 2 resource instances"),
-			Objects: []stuck.Object{{Kind: "namespace", Name: "shop"}}},
+	var pods []diagnose.Object
+	for _, name := range []string{"db-0", "db-1", "web-1", "web-2", "web-3", "web-4", "web-5"} {
+		pods = append(pods, diagnose.Object{Kind: "pod", Namespace: "shop", Name: name, Since: time.Unix(0, 0)})
+	}
+	r := stuck.Report{Unread: []string{"read /apis/example.org/v1/widgets: API server: 500: conversion webhook for example.org/v1, Kind=Widget failed"}, Findings: []diagnose.Finding{
+		with(*stuck.Faults().Found("pod-node-lost", "node w-2 does not report to the API server"), pods),
+		with(*stuck.Faults().Found("namespace-not-empty", "the namespace has objects that are not deleted yet", "Some resources are remaining: widgets.example.org has 2 resource instances"), []diagnose.Object{{Kind: "namespace", Name: "shop"}}),
 	}}
 	var out bytes.Buffer
 	if err := printStuckObjects(&out, r); err != nil {

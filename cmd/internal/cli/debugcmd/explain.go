@@ -63,11 +63,11 @@ func explainExit(out io.Writer, args []string) error {
 func explainFault(out io.Writer, name string) error {
 	var names []string
 	for _, f := range slices.Concat(diagnose.Faults(), service.Faults(), stuck.Faults()) {
-		if f.Name == name {
-			_, err := io.WriteString(out, prose.Wrap("", f.Name+": "+f.Symptom)+prose.Wrap("  ", "next: "+f.Remedy))
+		if string(f.Code) == name {
+			_, err := io.WriteString(out, prose.Wrap("", string(f.Code)+": "+f.Symptom)+prose.Wrap("  ", "next: "+f.Remedy))
 			return err
 		}
-		names = append(names, f.Name)
+		names = append(names, string(f.Code))
 	}
 	for _, c := range slices.Concat(preflight.Explain(), upgrade.Explain(), adopt.Explain()) {
 		if c.Name == name {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
@@ -89,7 +90,7 @@ func Together(findings []preflight.Finding) []preflight.Finding {
 
 // PodFaults returns the first finding of each kind, with the other hosts that have one of that kind.
 func PodFaults(e *cluster.PodsError) string {
-	with := map[string][]string{}
+	with := map[fault.Code][]string{}
 	for _, h := range e.Hosts {
 		for _, f := range h.Findings {
 			with[f.Fault] = slices.Compact(append(with[f.Fault], h.Name))

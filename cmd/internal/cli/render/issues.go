@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
@@ -21,7 +21,7 @@ func Issues(all []cluster.Issue) string {
 
 // OtherIssues is Issues for a command that has printed the findings of one fault in a form of its own. It repeats
 // these only if they have symptoms.
-func OtherIssues(all []cluster.Issue, printed string) string {
+func OtherIssues(all []cluster.Issue, printed fault.Code) string {
 	var others []cluster.Issue
 	for _, issue := range all {
 		if issue.Fault != printed || len(issue.Symptoms) > 0 {
@@ -37,7 +37,7 @@ func OtherIssues(all []cluster.Issue, printed string) string {
 // issueText returns a cause with its remedy, and then its symptoms.
 func issueText(issue cluster.Issue) string {
 	about := strings.Join(issue.Hosts, ", ")
-	if issue.Severity == diagnose.Warning {
+	if issue.Severity == fault.Warning {
 		about = "warning: " + about
 	}
 	text := FindingText(about, issue.Finding) + Runbook(issue.Fault)

@@ -2,25 +2,29 @@
 
 package render
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/muster-project/muster/internal/health/fault"
+)
 
 // runbooks has the faults that each page of the manual is for.
-var runbooks = map[string][]string{
-	"`muster help emergencies kubectl`":      {"api-checks", "api-none-ready", "api-socket"},
-	"`muster help emergencies quorum`":       {"quorum-lost", "quorum-down", "data-lost", "etcd-member"},
-	"`muster help emergencies notready`":     {"host-unreachable", "api-isolated", "kubelet-silent", "node-absent"},
-	"`muster help emergencies disk`":         {"disk-full", "etcd-full"},
-	"`muster help emergencies certificates`": {"api-tls", "renewal", "certificates-end"},
-	"`muster help emergencies upgrade`":      {"version-skew", "other-version"},
-	"`muster help emergencies change`":       {"last-run"},
-	"`muster help dead-host`":                {"node-lost", "node-out-of-service"},
-	"`muster help backup-and-restore`":       {"backup-fails"},
+var runbooks = map[string][]fault.Code{
+	"`muster help emergencies kubectl`":      {fault.APIChecks, fault.APINoneReady, fault.APISocket},
+	"`muster help emergencies quorum`":       {fault.QuorumLost, fault.QuorumDown, fault.DataLost, fault.EtcdMember},
+	"`muster help emergencies notready`":     {fault.HostUnreachable, fault.APIIsolated, fault.KubeletSilent, fault.NodeAbsent},
+	"`muster help emergencies disk`":         {fault.DiskFull, fault.EtcdFull},
+	"`muster help emergencies certificates`": {fault.APITLS, fault.Renewal, fault.CertificatesEnd},
+	"`muster help emergencies upgrade`":      {fault.VersionSkew, fault.OtherVersion},
+	"`muster help emergencies change`":       {fault.LastRun},
+	"`muster help dead-host`":                {fault.NodeLost, fault.NodeOutOfService},
+	"`muster help backup-and-restore`":       {fault.BackupFails},
 }
 
 // Runbook returns a line with the command that shows the runbook for a fault, or "" if there is none.
-func Runbook(fault string) string {
+func Runbook(code fault.Code) string {
 	for command, faults := range runbooks {
-		if slices.Contains(faults, fault) {
+		if slices.Contains(faults, code) {
 			return "  runbook: " + command + "\n"
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/exit"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/preflight"
 )
@@ -132,7 +133,7 @@ func printCheck(out io.Writer, output console.Format, result CheckJSON, asked in
 	}
 	errors := preflight.Errors(findings)
 	_, err := fmt.Fprintf(out, "%s, %d checks each: %s, %s\n%s",
-		which, len(preflight.Names()), prose.Plural(errors, "error"), prose.Plural(len(findings)-errors, "warning"), render.OtherIssues(result.Issues, "host-check"))
+		which, len(preflight.Names()), prose.Plural(errors, "error"), prose.Plural(len(findings)-errors, "warning"), render.OtherIssues(result.Issues, fault.HostCheck))
 	return err
 }
 

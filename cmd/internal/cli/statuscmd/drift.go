@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/metrics"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -102,7 +103,7 @@ func printDrift(out io.Writer, d DriftJSON) error {
 	if d.Err() == nil {
 		fmt.Fprintf(&text, "No drift: %d steps on %s are as the inventory says.\n", d.Report.Unchanged, prose.Plural(d.Hosts, "host"))
 	}
-	_, err := io.WriteString(out, text.String()+render.OtherIssues(d.Issues, "drift"))
+	_, err := io.WriteString(out, text.String()+render.OtherIssues(d.Issues, fault.Drift))
 	return err
 }
 

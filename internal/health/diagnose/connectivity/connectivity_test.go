@@ -234,7 +234,7 @@ func TestFaults(t *testing.T) {
 			r := n.test(t)
 			var got []string
 			for _, f := range r.Findings {
-				got = append(got, fmt.Sprintf("%s %s: %s", f.Fault, strings.Join(f.Nodes, " "), f.Says))
+				got = append(got, fmt.Sprintf("%s %s: %s", string(f.Fault), strings.Join(f.Nodes, " "), f.Says))
 				if f.Remedy == "" {
 					t.Errorf("%s has no remedy", f.Fault)
 				}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/fault"
 )
 
 // kind is what a trial is about. The order is that in which failures explain each other.
@@ -101,8 +102,8 @@ func (j *judge) explained(a *trial) bool {
 }
 
 // findings returns the failures that no other one explains, by their likely causes.
-func (j *judge) findings() []Finding {
-	var all []Finding
+func (j *judge) findings() []diagnose.Finding {
+	var all []diagnose.Finding
 	for k := range kinds {
 		left := slices.DeleteFunc(slices.Clone(j.failed[k]), j.explained)
 		if k == names || k == toService {
@@ -113,7 +114,7 @@ func (j *judge) findings() []Finding {
 	}
 	if j.noService != nil {
 		says := fmt.Sprintf("ClusterIPs and NodePorts were not tested, as the API server has created no Service: %v", j.noService)
-		all = append(all, Finding{Finding: *diagnose.Faults().Found("api-checks", says)})
+		all = append(all, *diagnose.Faults().Found(fault.APIChecks, says))
 	}
 	return all
 }
@@ -121,22 +122,22 @@ func (j *judge) findings() []Finding {
 // fault returns a finding of a kind.
 func (k kind) fault(says string, evidence []string) diagnose.Finding {
 	if k >= toService {
-		name := map[kind]string{toService: "cluster-ip-fails", toNodePort: "node-port-fails"}[k]
+		name := map[kind]fault.Code{toService: fault.ClusterIPFails, toNodePort: fault.NodePortFails}[k]
 		return *service.Faults().Found(name, says, evidence...)
 	}
-	name := map[kind]string{toHost: "hosts-apart", toPod: "pods-apart", packets: "pods-mtu", names: "pod-dns"}[k]
+	name := map[kind]fault.Code{toHost: fault.HostsApart, toPod: fault.PodsApart, packets: fault.PodsMTU, names: fault.PodDNS}[k]
 	return *diagnose.Faults().Found(name, says, evidence...)
 }
 
 // onNodes returns a finding for each cause of what nodes do not reach.
-func (j *judge) onNodes(k kind, failed []*trial) []Finding {
-	var all []Finding
+func (j *judge) onNodes(k kind, failed []*trial) []diagnose.Finding {
+	var all []diagnose.Finding
 	for _, a := range failed {
 		says := fmt.Sprintf("pods do not reach a Service at its ClusterIP %s: %s", a.To, a.cause())
 		if k == names {
 			says = fmt.Sprintf("pods do not find %s at %s: %s", a.Name, a.To, a.cause())
 		}
-		all = append(all, Finding{k.fault(says, nil), []string{j.nodes[a.from].Name}})
+		all = append(all, k.fault(says, nil).On(j.nodes[a.from].Name))
 	}
 	return all
 }
@@ -150,8 +151,8 @@ const (
 
 // betweenNodes returns a finding for each node that most of the failures have in common, or one for
 // all if there are many such nodes.
-func (j *judge) betweenNodes(k kind, failed []*trial) []Finding {
-	var all []Finding
+func (j *judge) betweenNodes(k kind, failed []*trial) []diagnose.Finding {
+	var all []diagnose.Finding
 	for left := failed; len(left) > 0; {
 		center := mostCommon(left)
 		isHere := func(a *trial) bool { return a.from == center || a.to == center }
@@ -159,9 +160,9 @@ func (j *judge) betweenNodes(k kind, failed []*trial) []Finding {
 		left = slices.DeleteFunc(slices.Clone(left), isHere)
 		if len(all) == mostGroups {
 			says := fmt.Sprintf("%s: %d of %d connections between nodes fail", subjects[k], len(failed), len(j.test.trials(k)))
-			return []Finding{{Finding: k.fault(says, j.evidence(failed))}}
+			return []diagnose.Finding{k.fault(says, j.evidence(failed))}
 		}
-		all = append(all, Finding{k.fault(j.between(k, center, here), j.evidence(here)), []string{j.nodes[center].Name}})
+		all = append(all, k.fault(j.between(k, center, here), j.evidence(here)).On(j.nodes[center].Name))
 	}
 	return all
 }

@@ -23,8 +23,8 @@ type Report struct {
 	// Nodes has an entry for each node and family of addresses.
 	Nodes []Reached `json:"nodes"`
 	// Failed are the attempts that have failed, also those that another failure explains.
-	Failed   []Failure `json:"failed"`
-	Findings []Finding `json:"findings"`
+	Failed   []Failure          `json:"failed"`
+	Findings []diagnose.Finding `json:"findings"`
 }
 
 // Reached is what a node has reached by one family of addresses.
@@ -66,15 +66,9 @@ type Failure struct {
 	Cause string         `json:"cause"`
 }
 
-// Finding is a fault on some nodes.
-type Finding struct {
-	diagnose.Finding
-	Nodes []string `json:"nodes,omitempty"`
-}
-
 func (t *test) report() Report {
 	j := newJudge(t)
-	r := Report{Schema: "muster/connectivity/v1", Nodes: []Reached{}, Failed: []Failure{}, Findings: []Finding{}}
+	r := Report{Schema: "muster/connectivity/v1", Nodes: []Reached{}, Failed: []Failure{}, Findings: []diagnose.Finding{}}
 	for _, n := range t.nodes {
 		rows := map[Family]*Reached{}
 		for _, a := range n.trials {
@@ -97,7 +91,7 @@ func (t *test) report() Report {
 		}
 	}
 	for _, f := range j.findings() {
-		r.found(f.Finding, f.Nodes...)
+		r.found(f, f.Nodes...)
 	}
 	r.Works = len(r.Findings) == 0
 	return r
@@ -111,7 +105,7 @@ func (r *Report) found(f diagnose.Finding, nodes ...string) {
 			return
 		}
 	}
-	r.Findings = append(r.Findings, Finding{f, nodes})
+	r.Findings = append(r.Findings, f.On(nodes...))
 }
 
 func (r *Reached) add(a *trial) {

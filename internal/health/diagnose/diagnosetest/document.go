@@ -20,16 +20,16 @@ func Document(t *testing.T, preface string, faults diagnose.FaultTable, said map
 	doc.WriteString(preface)
 	link := ""
 	for _, f := range faults {
-		example := said[f.Name]
+		example := said[string(f.Code)]
 		if example == nil {
-			t.Errorf("%s has no row in this test", f.Name)
+			t.Errorf("%s has no row in this test", string(f.Code))
 			continue
 		}
 		if f.Link != link {
 			link = f.Link
 			fmt.Fprintf(&doc, "\n## %s\n", strings.ToUpper(link[:1])+link[1:])
 		}
-		fmt.Fprintf(&doc, "\n### %s\n\n**You see:** %s.\n\n**muster says:**\n\n", f.Name, f.Symptom)
+		fmt.Fprintf(&doc, "\n### %s\n\n**You see:** %s.\n\n**muster says:**\n\n", string(f.Code), f.Symptom)
 		for _, line := range append([]string{example.Says}, example.Evidence...) {
 			fmt.Fprintf(&doc, "    %s\n", line)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/internal/poll"
 )
@@ -58,10 +59,10 @@ func (p *Pod) tryNewService(ctx context.Context, aims diagnose.Aims) *diagnose.F
 	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
 	if err := p.dial(ctx, aims.NewService); err != nil {
-		return diagnose.About("", "service-stale", "a pod does not reach a new Service: "+diagnose.Reason(err))
+		return diagnose.About("", fault.ServiceStale, "a pod does not reach a new Service: "+diagnose.Reason(err))
 	}
 	if err := diagnose.Lookup(ctx, p.ns.Dial, aims.DNS[0], aims.NewName); err != nil {
-		return diagnose.About("", "dns-stale", "a pod does not find the name of a new Service: "+diagnose.Reason(err))
+		return diagnose.About("", fault.DNSStale, "a pod does not find the name of a new Service: "+diagnose.Reason(err))
 	}
 	return nil
 }
@@ -91,7 +92,7 @@ func hostResolves(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 	if err == nil {
 		return nil
 	}
-	f := diagnose.About("", "dns-host", fmt.Sprintf("DNS at %s answers pods, and not the host itself: %s", server, diagnose.Reason(err)))
+	f := diagnose.About("", fault.DNSHost, fmt.Sprintf("DNS at %s answers pods, and not the host itself: %s", server, diagnose.Reason(err)))
 	links, _ := net.Interfaces() // they only add evidence
 	for _, link := range links {
 		addresses, _ := link.Addrs()

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/underlay"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
@@ -120,7 +121,7 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 	case p.Status.Phase == "Failed":
 		report.Finding = diagnose.Start(strings.TrimRight("the test pod has failed: "+p.Status.Reason+": "+p.Status.Message, ": "))
 	case p.Status.Phase == "Pending" && len(p.Status.ContainerStatuses) > 0:
-		return report, diagnose.StillCreating
+		return diagnose.Pod{Creating: true}, "the kubelet is still creating the test pod"
 	case p.Status.Phase != "Running" || len(p.Status.PodIPs) == 0:
 		return report, "the test pod is " + p.Status.Phase
 	default:
@@ -150,8 +151,10 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 		}
 	}
 	if report.UID == "" && report.Finding == nil {
-		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(o.lastWarning(ctx), fmt.Sprintf("not within %s: %s", timeout, waitsFor)))
-	} else if f := report.Finding; f != nil && f.Fault == "pod-sandbox" {
+		warning := o.lastWarning(ctx)
+		report.Creating = report.Creating && warning == ""
+		report.Finding = diagnose.Start("no pod starts here: " + cmp.Or(warning, fmt.Sprintf("not within %s: %s", timeout, waitsFor)))
+	} else if f := report.Finding; f != nil && f.Fault == fault.PodSandbox {
 		f.Evidence = slices.Collect(strings.Lines(o.lastWarning(ctx)))
 	}
 	return report
@@ -179,9 +182,9 @@ func (o *Object) readLog(ctx context.Context) *diagnose.Finding {
 	})
 	switch {
 	case err != nil:
-		return diagnose.About("", "pod-logs", "the log of a pod cannot be read", err.Error())
+		return diagnose.About("", fault.PodLogs, "the log of a pod cannot be read", err.Error())
 	case !bytes.HasPrefix(text, []byte("pause")):
-		return diagnose.About("", "pod-logs", fmt.Sprintf("the log of a pod lacks what the pod has printed: got %.200q", text))
+		return diagnose.About("", fault.PodLogs, fmt.Sprintf("the log of a pod lacks what the pod has printed: got %.200q", text))
 	}
 	return nil
 }

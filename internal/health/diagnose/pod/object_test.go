@@ -55,7 +55,7 @@ func TestObject(t *testing.T) {
 			p, err := pod.NewObject(&host.Host{API: c.api}, host.Credentials{}).Create(t.Context(), "w-1", "pause")
 			got := fmt.Sprint(p.UID, " ", p.Addresses)
 			if f := cmp.Or(p.Finding, p.Log); f != nil {
-				got = f.Fault + ": " + f.Says
+				got = string(f.Fault) + ": " + f.Says
 			}
 			if err != nil || !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)

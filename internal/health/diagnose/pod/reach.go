@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/network/netprobe"
 )
 
@@ -77,7 +78,7 @@ func (p *Pod) apart(ctx context.Context, peer string, at netip.Addr, failure err
 	}
 	f := diagnose.Apart(peer, at, failure, fmt.Sprintf("this host has no route to it: %v", err))
 	if strings.Contains(err.Error(), "RTNETLINK answers") {
-		return diagnose.About(peer, "route-unusable", f.Says, f.Evidence...)
+		return diagnose.About(peer, fault.RouteUnusable, f.Says, f.Evidence...)
 	}
 	return f
 }

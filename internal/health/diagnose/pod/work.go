@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
@@ -54,7 +55,7 @@ func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.
 	}
 	var all []diagnose.Finding
 	if w.deniesAdmins(ctx) {
-		all = append(all, *diagnose.About("", "admins-denied", "the group "+pki.GroupAdmins+" of the operators' kubeconfigs has lost its rights"))
+		all = append(all, *diagnose.About("", fault.AdminsDenied, "the group "+pki.GroupAdmins+" of the operators' kubeconfigs has lost its rights"))
 	}
 	idle := map[string]bool{}
 	for _, one := range []actor{

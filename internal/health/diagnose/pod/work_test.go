@@ -67,7 +67,7 @@ func TestTryWork(t *testing.T) {
 			c.api.objects = map[string]bool{}
 			var got []string
 			for _, f := range pod.TryWork(t.Context(), &host.Host{API: c.api, Now: time.Now}, host.Credentials{}) {
-				got = append(got, f.Fault)
+				got = append(got, string(f.Fault))
 			}
 			if !slices.Equal(got, c.want) || len(c.api.objects) > 0 {
 				t.Errorf("%s: found %q, want %q; left %v", name, got, c.want, c.api.objects)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/eviction"
 )
@@ -73,10 +74,10 @@ func (v *view) backends(ctx context.Context) (State, string) {
 	case ready > 0 || v.service.Spec.PublishNotReadyAddresses:
 		return OK, says
 	case len(reasons) == 0:
-		v.found(faults.Found("pods-ending", fmt.Sprintf("all its pods (%d) are being deleted, and no other one exists", ending)))
+		v.found(faults.Found(fault.PodsEnding, fmt.Sprintf("all its pods (%d) are being deleted, and no other one exists", ending)))
 		return Broken, ""
 	}
-	f := faults.Found("pods-not-ready", fmt.Sprintf("none of %d pods is ready: %s", len(reasons), reasons[0]), reasons[1:min(len(reasons), 1+mostEvidence)]...)
+	f := faults.Found(fault.PodsNotReady, fmt.Sprintf("none of %d pods is ready: %s", len(reasons), reasons[0]), reasons[1:min(len(reasons), 1+mostEvidence)]...)
 	if len(reasons) == 1 {
 		f.Says = "its only pod is not ready: " + reasons[0]
 	}
@@ -101,7 +102,7 @@ func (v *view) noPods(ctx context.Context) (State, string) {
 		}
 		refused := objects.Of(w.Status.Conditions, "ReplicaFailure")
 		if w.Spec.Replicas != nil && *w.Spec.Replicas == 0 {
-			v.found(faults.Found("scaled-to-zero", fmt.Sprintf("%s, whose pods the Service selects, has 0 replicas", w)))
+			v.found(faults.Found(fault.ScaledToZero, fmt.Sprintf("%s, whose pods the Service selects, has 0 replicas", w)))
 			return Broken, ""
 		}
 		evidence := []string{refused.Message}
@@ -112,10 +113,10 @@ func (v *view) noPods(ctx context.Context) (State, string) {
 			}
 			evidence = warnings[w.Metadata.String()]
 		}
-		v.found(faults.Found("pods-refused", fmt.Sprintf("%s, whose pods the Service selects, has no pods", w), evidence[max(len(evidence)-1, 0):]...))
+		v.found(faults.Found(fault.PodsRefused, fmt.Sprintf("%s, whose pods the Service selects, has no pods", w), evidence[max(len(evidence)-1, 0):]...))
 		return Broken, ""
 	}
-	v.found(faults.Found("selector-matches-none", fmt.Sprintf("no pod of namespace %s matches the Service's selector: %s", v.service.Metadata.Namespace, selector),
+	v.found(faults.Found(fault.SelectorMatchesNone, fmt.Sprintf("no pod of namespace %s matches the Service's selector: %s", v.service.Metadata.Namespace, selector),
 		others[:min(len(others), mostEvidence)]...))
 	return Broken, ""
 }
@@ -129,7 +130,7 @@ func (v *view) published(context.Context) (State, string) {
 	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p objects.Pod) bool { return !p.Ready() || p.Metadata.DeletionTimestamp != nil })
 	switch {
 	case !selects && len(all) == 0:
-		v.found(faults.Found("no-slice", "the Service has no endpoints, because it has neither a selector nor an EndpointSlice"))
+		v.found(faults.Found(fault.NoSlice, "the Service has no endpoints, because it has neither a selector nor an EndpointSlice"))
 		return Broken, ""
 	case selects && len(ready) == 0 && len(v.ends) == 0:
 		return Skipped, "none, as no pod is ready"
@@ -163,14 +164,14 @@ func (v *view) ports(ready []objects.Pod) {
 		}
 		pod := ready[0]
 		var have []string
-		fault, says := "target-port-name", fmt.Sprintf("port %s goes to port %q of the pods, and no container has a port of that name", p, p.TargetPort)
+		code, says := fault.TargetPortName, fmt.Sprintf("port %s goes to port %q of the pods, and no container has a port of that name", p, p.TargetPort)
 		for _, c := range pod.Ports() {
 			if c.Name == string(p.TargetPort) {
-				fault, says = "target-port-protocol", fmt.Sprintf("port %s goes to port %q of the pods, whose protocol is %s", p, p.TargetPort, cmp.Or(c.Protocol, "TCP"))
+				code, says = fault.TargetPortProtocol, fmt.Sprintf("port %s goes to port %q of the pods, whose protocol is %s", p, p.TargetPort, cmp.Or(c.Protocol, "TCP"))
 			}
 			have = append(have, fmt.Sprintf("%s has port %d/%s %s", pod.Metadata.Name, c.ContainerPort, cmp.Or(c.Protocol, "TCP"), cmp.Or(c.Name, "without a name")))
 		}
-		v.found(faults.Found(fault, says, have[:min(len(have), mostEvidence)]...))
+		v.found(faults.Found(code, says, have[:min(len(have), mostEvidence)]...))
 	}
 }
 
@@ -193,7 +194,7 @@ func (v *view) behind(ready []objects.Pod) {
 		}
 	}
 	if len(missing) > 0 {
-		v.found(faults.Found("slices-behind", fmt.Sprintf("%s ready but not in any EndpointSlice: %s", isOrAre(len(missing), "pod"),
+		v.found(faults.Found(fault.SlicesBehind, fmt.Sprintf("%s ready but not in any EndpointSlice: %s", isOrAre(len(missing), "pod"),
 			strings.Join(missing[:min(len(missing), mostEvidence)], ", "))))
 	}
 }
@@ -235,7 +236,7 @@ func (v *view) restrictedBy(r restriction) (State, string) {
 	switch {
 	case v.Client != nil && (connected || len(v.egress) > 0): // its own policies are judged by what it reaches
 		return OK, r.String()
-	case connected && !strings.Contains(r.String(), "addresses of"):
+	case connected && !r.byAddress:
 		return OK, r.String() + ". But no program enforces it: any pod can connect"
 	case connected:
 		return OK, r.String()
@@ -244,10 +245,10 @@ func (v *view) restrictedBy(r restriction) (State, string) {
 	switch {
 	case !tried:
 	case v.Client != nil:
-		v.found(faults.Found("policy-denies", r.String(), fmt.Sprintf("pod %s gets no connection; its labels are %s", v.Client.Metadata, selectorText(v.Client.Metadata.Labels))))
+		v.found(faults.Found(fault.PolicyDenies, r.String(), fmt.Sprintf("pod %s gets no connection; its labels are %s", v.Client.Metadata, selectorText(v.Client.Metadata.Labels))))
 		return Broken, ""
 	case len(r.clients) == 0:
-		v.found(faults.Found("policy-denies", r.String()))
+		v.found(faults.Found(fault.PolicyDenies, r.String()))
 		return Broken, ""
 	}
 	return OK, r.String()

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/health/fault"
 )
 
 // refused is diagnose.Reason for ECONNREFUSED.
@@ -31,7 +33,7 @@ func (v *view) proxied(context.Context) (State, string) {
 		case p.Other:
 			others++
 		case len(p.Frontends) == 0:
-			v.found(faults.Found("proxier-behind", "muster-proxier does not know the Service"), n.Name)
+			v.found(faults.Found(fault.ProxierBehind, "muster-proxier does not know the Service"), n.Name)
 		default:
 			have++
 			if v.frontends(n) {
@@ -62,15 +64,15 @@ func (v *view) frontends(n *node) (noExternal bool) {
 		switch {
 		case f.Kind == "health check":
 		case f.Service != v.service.Metadata.String():
-			v.found(faults.Found("address-taken", fmt.Sprintf("%s belongs to the Service %s", f.Frontend, f.Service)))
+			v.found(faults.Found(fault.AddressTaken, fmt.Sprintf("%s belongs to the Service %s", f.Frontend, f.Service)))
 		case local && f.Kind == "ClusterIP":
 			if node, known := v.cluster[n.Name]; !known || node.TakesPods() {
-				v.found(faults.Found("no-local-endpoint", "internalTrafficPolicy is Local, and this node has no ready pod of the Service"), n.Name)
+				v.found(faults.Found(fault.NoLocalEndpoint, "internalTrafficPolicy is Local, and this node has no ready pod of the Service"), n.Name)
 			}
 		case local:
 			noExternal = true
 		case f.missing() > 0:
-			v.found(faults.Found("proxier-behind", fmt.Sprintf("the kernel lacks %s of %s", number(f.missing(), "endpoint"), f.Frontend)), n.Name)
+			v.found(faults.Found(fault.ProxierBehind, fmt.Sprintf("the kernel lacks %s of %s", number(f.missing(), "endpoint"), f.Frontend)), n.Name)
 		}
 	}
 	return noExternal
@@ -104,7 +106,7 @@ func (v *view) connected(context.Context) (State, string) {
 		}
 	}
 	if nodes == 0 {
-		v.found(faults.Found("untested", fmt.Sprintf("no node could test the Service; %s: %v", v.nodes[0].Name, v.nodes[0].err)))
+		v.found(faults.Found(fault.Untested, fmt.Sprintf("no node could test the Service; %s: %v", v.nodes[0].Name, v.nodes[0].err)))
 		return Broken, ""
 	}
 	if tried[toEndpoint] == 0 {
@@ -157,13 +159,13 @@ func (v *view) endpoint(i int, e endpoint) {
 	case len(from) > 0 && !reached && !slices.ContainsFunc(reasons, func(r string) bool { return r != refused }):
 		v.found(faults.Found(v.refuses(e)))
 	case len(from) > 0 && !reached && v.restricted == nil:
-		v.found(faults.Found("endpoint-silent", fmt.Sprintf("no node reaches %s: %s", e, reasons[0])))
+		v.found(faults.Found(fault.EndpointSilent, fmt.Sprintf("no node reaches %s: %s", e, reasons[0])))
 	case len(from) > 0 && reached:
-		v.found(faults.Found("endpoint-apart", fmt.Sprintf("no connection to %s%s, although other nodes can connect: %s", e, onNode(e.node), reasons[0])), from...)
+		v.found(faults.Found(fault.EndpointApart, fmt.Sprintf("no connection to %s%s, although other nodes can connect: %s", e, onNode(e.node), reasons[0])), from...)
 	case len(fromPods) > 0 && len(v.egress) > 0:
 		v.confined(e.String())
 	case len(fromPods) > 0:
-		v.found(faults.Found("pods-cut-off", fmt.Sprintf("pods do not reach %s%s, although the node itself does: %s", e, onNode(e.node), reasons[0])), fromPods...)
+		v.found(faults.Found(fault.PodsCutOff, fmt.Sprintf("pods do not reach %s%s, although the node itself does: %s", e, onNode(e.node), reasons[0])), fromPods...)
 	}
 }
 
@@ -176,7 +178,7 @@ func onNode(name string) string {
 
 // refuses returns the fault and the sentence about an endpoint that refuses connections, from the
 // ports that are open in the pod.
-func (v *view) refuses(e endpoint) (fault, says string) {
+func (v *view) refuses(e endpoint) (code fault.Code, says string) {
 	var open []Socket
 	known := false
 	for _, n := range v.nodes {
@@ -203,18 +205,18 @@ func (v *view) refuses(e endpoint) (fault, says string) {
 	loops := func(s Socket) bool { return s.At.Addr().IsLoopback() }
 	switch {
 	case !known || slices.ContainsFunc(same, lets):
-		return "endpoint-refuses", fmt.Sprintf("%s refuses connections", e)
+		return fault.EndpointRefuses, fmt.Sprintf("%s refuses connections", e)
 	case len(same) > 0 && slices.ContainsFunc(same, loops):
-		return "port-loopback", fmt.Sprintf("%s refuses connections: its program listens on %s only, which is reachable only from inside the pod", e, same[0].At)
+		return fault.PortLoopback, fmt.Sprintf("%s refuses connections: its program listens on %s only, which is reachable only from inside the pod", e, same[0].At)
 	case len(same) > 0:
-		return "port-family", fmt.Sprintf("%s refuses connections: its program listens on %s only", e, same[0].At)
+		return fault.PortFamily, fmt.Sprintf("%s refuses connections: its program listens on %s only", e, same[0].At)
 	case len(other) > 0:
-		return "port-protocol", fmt.Sprintf("%s refuses connections: its program listens on port %d/%s, and the Service has %s",
+		return fault.PortProtocol, fmt.Sprintf("%s refuses connections: its program listens on port %d/%s, and the Service has %s",
 			e, e.at.Port(), strings.ToUpper(other[0].Network), port)
 	case len(all) == 0:
-		return "port-closed", fmt.Sprintf("%s refuses connections: no program in it listens on any port", e)
+		return fault.PortClosed, fmt.Sprintf("%s refuses connections: no program in it listens on any port", e)
 	}
-	return "port-closed", fmt.Sprintf("%s refuses connections: no program in it listens on %s, but on %s", e, port, strings.Join(all[:min(len(all), mostEvidence)], ", "))
+	return fault.PortClosed, fmt.Sprintf("%s refuses connections: no program in it listens on %s, but on %s", e, port, strings.Join(all[:min(len(all), mostEvidence)], ", "))
 }
 
 // accepts reports whether the socket receives what is sent to an address. One that listens on all
@@ -233,13 +235,13 @@ func (v *view) addresses(n *node) {
 	for _, a := range n.attempts {
 		switch {
 		case a.kind == toClusterIP && a.host != "" && n.served("ClusterIP") && n.reaches(false):
-			v.found(faults.Found("cluster-ip-fails", fmt.Sprintf("no connection to %s, although the endpoints can be reached: %s", a.At, a.host)), n.Name)
+			v.found(faults.Found(fault.ClusterIPFails, fmt.Sprintf("no connection to %s, although the endpoints can be reached: %s", a.At, a.host)), n.Name)
 		case a.kind == toClusterIP && a.host == "" && a.pod != nil && *a.pod != "" && n.reaches(true):
-			v.found(faults.Found("cluster-ip-fails", fmt.Sprintf("pods get no connection to %s, although they reach the endpoints: %s", a.At, *a.pod)), n.Name)
+			v.found(faults.Found(fault.ClusterIPFails, fmt.Sprintf("pods get no connection to %s, although they reach the endpoints: %s", a.At, *a.pod)), n.Name)
 		case a.kind == toNodePort && a.host != "":
 			i := slices.IndexFunc(v.nodes, func(other *node) bool { return other.Name == a.owner })
 			if owner := v.nodes[i]; owner.served("NodePort") && owner.reaches(false) {
-				v.found(faults.Found("node-port-fails", fmt.Sprintf("port %d cannot be reached from %s: %s", a.At.Port(), n.Name, a.host)), owner.Name)
+				v.found(faults.Found(fault.NodePortFails, fmt.Sprintf("port %d cannot be reached from %s: %s", a.At.Port(), n.Name, a.host)), owner.Name)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -28,7 +29,7 @@ func (v *view) absent(ctx context.Context) (State, string) {
 	for _, s := range others {
 		evidence = append(evidence, "namespace "+s.Metadata.Namespace+" has a Service of that name")
 	}
-	v.found(faults.Found("service-absent", says, evidence...))
+	v.found(faults.Found(fault.ServiceAbsent, says, evidence...))
 	return Broken, ""
 }
 
@@ -66,15 +67,15 @@ func (v *view) dns(ctx context.Context) (State, string) {
 	case len(silent) == len(looked):
 		v.dnsDown(ctx, reason)
 	case len(silent) > 0:
-		v.found(faults.Found("dns-silent", fmt.Sprintf("the cluster's DNS at %s does not answer: %s", v.DNS, reason)), silent...)
+		v.found(faults.Found(fault.DNSSilent, fmt.Sprintf("the cluster's DNS at %s does not answer: %s", v.DNS, reason)), silent...)
 	case len(silentPods) > 0 && len(v.egress) > 0:
 		v.confined("the cluster's DNS")
 	case len(silentPods) > 0:
-		v.found(faults.Found("dns-silent", fmt.Sprintf("the cluster's DNS at %s does not answer pods: %s", v.DNS, reason)), silentPods...)
+		v.found(faults.Found(fault.DNSSilent, fmt.Sprintf("the cluster's DNS at %s does not answer pods: %s", v.DNS, reason)), silentPods...)
 	case len(without) > 0 && v.service.alias():
-		v.found(faults.Found("external-name", fmt.Sprintf("%s, the Service's externalName, does not resolve", v.service.Spec.ExternalName)))
+		v.found(faults.Found(fault.ExternalName, fmt.Sprintf("%s, the Service's externalName, does not resolve", v.service.Spec.ExternalName)))
 	case len(without) > 0:
-		v.found(faults.Found("dns-record", fmt.Sprintf("the cluster's DNS at %s has no record of %s", v.DNS, v.name())), without...)
+		v.found(faults.Found(fault.DNSRecord, fmt.Sprintf("the cluster's DNS at %s has no record of %s", v.DNS, v.name())), without...)
 	default:
 		return v.compare(addresses)
 	}
@@ -83,12 +84,12 @@ func (v *view) dns(ctx context.Context) (State, string) {
 
 // confined adds that policies of the client's namespace keep it from something.
 func (v *view) confined(from string) {
-	v.found(faults.Found("client-confined", fmt.Sprintf("%s of namespace %s keeps pod %s from %s", policyNames(v.egress), v.Client.Metadata.Namespace, v.Client.Metadata.Name, from)))
+	v.found(faults.Found(fault.ClientConfined, fmt.Sprintf("%s of namespace %s keeps pod %s from %s", policyNames(v.egress), v.Client.Metadata.Namespace, v.Client.Metadata.Name, from)))
 }
 
 // dnsDown adds why no node gets an answer from the cluster's DNS.
 func (v *view) dnsDown(ctx context.Context, reason string) {
-	f := faults.Found("dns-silent", fmt.Sprintf("the cluster's DNS at %s does not answer any node: %s", v.DNS, reason))
+	f := faults.Found(fault.DNSSilent, fmt.Sprintf("the cluster's DNS at %s does not answer any node: %s", v.DNS, reason))
 	if cause := v.Hosts.Names(ctx); cause != nil {
 		f.Evidence, f.Remedy = append([]string{cause.Says}, cause.Evidence...), cause.Remedy
 	}
@@ -101,7 +102,7 @@ func (v *view) compare(addresses []netip.Addr) (State, string) {
 	is := fmt.Sprintf("%s is %s", v.name(), join(addresses))
 	for _, a := range addresses {
 		if !v.service.headless() && !v.service.alias() && !slices.Contains(v.service.addresses(), a) {
-			v.found(faults.Found("dns-record", fmt.Sprintf("%s in DNS, and the Service has %s", is, join(v.service.addresses()))))
+			v.found(faults.Found(fault.DNSRecord, fmt.Sprintf("%s in DNS, and the Service has %s", is, join(v.service.addresses()))))
 			return Broken, ""
 		}
 	}
@@ -150,7 +151,7 @@ func (v *view) itself(context.Context) (State, string) {
 		says += ": clients connect to the pods themselves, so they have to use the pods' port"
 	}
 	if s.Spec.Type == "LoadBalancer" && len(s.Status.LoadBalancer.Ingress) == 0 {
-		v.found(faults.Found("no-external-address", "the Service is of type LoadBalancer, and no controller has assigned it an address"))
+		v.found(faults.Found(fault.NoExternalAddress, "the Service is of type LoadBalancer, and no controller has assigned it an address"))
 		return Broken, ""
 	}
 	return OK, says

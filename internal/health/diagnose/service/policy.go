@@ -106,8 +106,9 @@ func selecting(policies []Policy, pod objects.Pod, kind string) (names []string)
 
 // restriction is what policies make of a port of a pod.
 type restriction struct {
-	policies []string // that select the pod; without any, all clients may connect
-	clients  []string // that may connect; none may if it is empty
+	policies  []string // that select the pod; without any, all clients may connect
+	clients   []string // that may connect; none may if it is empty
+	byAddress bool     // some clients are chosen by their addresses
 }
 
 // restrict returns whom policies let connect to a port of a pod. It returns ok false if all
@@ -128,6 +129,9 @@ func restrict(policies []Policy, pod objects.Pod, port SlicePort) (r restriction
 				return restriction{}, false
 			}
 			r.clients = append(r.clients, clients...)
+			for _, from := range rule.From {
+				r.byAddress = r.byAddress || from.IPBlock != nil
+			}
 		}
 	}
 	return r, len(r.policies) > 0

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/templates"
 )
@@ -152,14 +153,14 @@ func proxier(ctx context.Context, h *host.Host, page, service string) Proxier {
 	var answer struct{ Frontends []Frontend }
 	switch {
 	case err != nil:
-		return Proxier{Finding: faults.Found("proxier-silent", "muster-proxier runs and does not answer: "+diagnose.Reason(err))}
+		return Proxier{Finding: faults.Found(fault.ProxierSilent, "muster-proxier runs and does not answer: "+diagnose.Reason(err))}
 	case status == http.StatusNotFound && strings.Contains(string(body), unknownService):
 		return Proxier{}
 	case status != http.StatusOK:
-		return Proxier{Finding: faults.Found("proxier-silent", fmt.Sprintf("muster-proxier cannot explain the Service: %s", strings.TrimSpace(string(body))))}
+		return Proxier{Finding: faults.Found(fault.ProxierSilent, fmt.Sprintf("muster-proxier cannot explain the Service: %s", strings.TrimSpace(string(body))))}
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return Proxier{Finding: faults.Found("proxier-silent", fmt.Sprintf("decode what muster-proxier answers: %v", err))}
+		return Proxier{Finding: faults.Found(fault.ProxierSilent, fmt.Sprintf("decode what muster-proxier answers: %v", err))}
 	}
 	return Proxier{Frontends: answer.Frontends}
 }

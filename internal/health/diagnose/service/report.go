@@ -12,8 +12,8 @@ type Report struct {
 	Works bool   `json:"works"`
 	Links []Link `json:"links"` // from the name to the program
 	// Findings are the broken links, the first one at the beginning.
-	Findings []Finding `json:"findings"`
-	Nodes    []Node    `json:"nodes"`
+	Findings []diagnose.Finding `json:"findings"`
+	Nodes    []Node             `json:"nodes"`
 }
 
 // Link is one part of the way to a Service.
@@ -32,12 +32,6 @@ const (
 	Broken  State = "broken"
 	Skipped State = "skipped" // it does not exist here, or an earlier link explains it
 )
-
-// Finding is a broken link, on some nodes or for the whole cluster.
-type Finding struct {
-	diagnose.Finding
-	Nodes []string `json:"nodes,omitempty"`
-}
 
 // Node is what was reached from a node.
 type Node struct {

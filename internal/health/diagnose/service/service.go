@@ -68,7 +68,7 @@ type view struct {
 func Diagnose(ctx context.Context, c Cluster, namespace, name string) (Report, error) {
 	v := &view{Cluster: c}
 	v.service.Metadata = objects.Meta{Namespace: namespace, Name: name}
-	v.report = Report{Schema: "muster/service/v1", Service: namespace + "/" + name, Links: []Link{}, Findings: []Finding{}, Nodes: []Node{}}
+	v.report = Report{Schema: "muster/service/v1", Service: namespace + "/" + name, Links: []Link{}, Findings: []diagnose.Finding{}, Nodes: []Node{}}
 	services, err := objects.List[Service](ctx, c.API, kube.In(kube.Services, namespace), objects.Named(name))
 	if err != nil {
 		return v.report, err
@@ -119,9 +119,9 @@ const mostEvidence = 5
 func (v *view) found(f *diagnose.Finding, nodes ...string) {
 	f.Link = v.link
 	f.Remedy = strings.NewReplacer("NAMESPACE", v.service.Metadata.Namespace, "SERVICE", v.service.Metadata.Name).Replace(f.Remedy)
-	i := slices.IndexFunc(v.report.Findings, func(have Finding) bool { return have.Fault == f.Fault && have.Link == f.Link })
+	i := slices.IndexFunc(v.report.Findings, func(have diagnose.Finding) bool { return have.Fault == f.Fault && have.Link == f.Link })
 	if i < 0 {
-		v.report.Findings = append(v.report.Findings, Finding{*f, nodes})
+		v.report.Findings = append(v.report.Findings, f.On(nodes...))
 		return
 	}
 	have := &v.report.Findings[i]

@@ -166,7 +166,7 @@ func TestFaults(t *testing.T) {
 				t.Fatalf("%d findings, want 1: %+v", len(got.Findings), got.Findings)
 			}
 			f := got.Findings[0]
-			if f.Fault != r.fault || f.Link != r.link || f.Says != r.says || strings.Join(f.Nodes, " ") != r.nodes || !strings.Contains(strings.Join(f.Evidence, "\n"), r.evidence) {
+			if string(f.Fault) != r.fault || f.Link != r.link || f.Says != r.says || strings.Join(f.Nodes, " ") != r.nodes || !strings.Contains(strings.Join(f.Evidence, "\n"), r.evidence) {
 				t.Errorf("found %+v, want %+v", f, r)
 			}
 			if f.Remedy == "" || strings.Contains(f.Remedy, "NAMESPACE") || strings.Contains(f.Remedy, "POD") {
@@ -182,7 +182,7 @@ func TestFaults(t *testing.T) {
 				t.Errorf("%d links are broken: %+v", broken, got.Links)
 			}
 			if said[r.fault] == nil {
-				said[r.fault] = &f.Finding
+				said[r.fault] = &f
 			}
 		})
 	}
@@ -257,7 +257,7 @@ func TestIndependentFaults(t *testing.T) {
 	var faults []string
 	r := w.diagnose()
 	for _, f := range r.Findings {
-		faults = append(faults, f.Fault)
+		faults = append(faults, string(f.Fault))
 	}
 	if got := strings.Join(faults, " "); got != "unit-down port-closed" {
 		t.Errorf("found %s: %+v", got, r.Findings)

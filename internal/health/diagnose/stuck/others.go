@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -103,7 +104,7 @@ func (v *view) custom(ctx context.Context) error {
 			}
 		}
 		if v.late(d.Metadata) && v.namespace == "" {
-			v.found(object("crd", d.Metadata), faults.Found("definition-used", cmp.Or(objects.Of(d.Status.Conditions, "Terminating").Message, "objects of it exist")), nil)
+			v.found(object("crd", d.Metadata), faults.Found(fault.DefinitionUsed, cmp.Or(objects.Of(d.Status.Conditions, "Terminating").Message, "objects of it exist")), nil)
 		}
 	}
 	return errors.Join(append(errs, err)...)
@@ -170,15 +171,15 @@ func (v *view) keeps(n namespace) *diagnose.Finding {
 	others := slices.DeleteFunc(slices.Clone(n.Spec.Finalizers), func(f string) bool { return f == "kubernetes" })
 	switch {
 	case undiscovered != "":
-		return faults.Found("namespace-undiscovered", "Kubernetes cannot list all kinds of objects: "+undiscovered, left...)
+		return faults.Found(fault.NamespaceUndiscovered, "Kubernetes cannot list all kinds of objects: "+undiscovered, left...)
 	case refused != "" && (len(left) == 0 || strings.Contains(refused, "webhook")):
-		return faults.Found("namespace-refused", "objects in the namespace cannot be deleted: "+refused, left...)
+		return faults.Found(fault.NamespaceRefused, "objects in the namespace cannot be deleted: "+refused, left...)
 	case len(left) > 0:
-		return faults.Found("namespace-not-empty", "the namespace has objects that are not deleted yet", left...)
+		return faults.Found(fault.NamespaceNotEmpty, "the namespace has objects that are not deleted yet", left...)
 	case len(others) > 0:
-		return faults.Found("namespace-kept", "no controller has removed the namespace's finalizer "+others[0])
+		return faults.Found(fault.NamespaceKept, "no controller has removed the namespace's finalizer "+others[0])
 	}
-	return faults.Found("controller-late", "it is empty, and kube-controller-manager has not deleted it")
+	return faults.Found(fault.ControllerLate, "it is empty, and kube-controller-manager has not deleted it")
 }
 
 func (v *view) podsIn(namespace string) (count int) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -31,7 +32,7 @@ func (v *view) apiServices(ctx context.Context) error {
 		if a.Spec.Service == nil || available.Status != "False" {
 			continue
 		}
-		v.found(object("apiservice", a.Metadata), faults.Found("api-unavailable", fmt.Sprintf("Service %s, which serves it, does not answer: %s", a.Spec.Service, available.Message)),
+		v.found(object("apiservice", a.Metadata), faults.Found(fault.APIUnavailable, fmt.Sprintf("Service %s, which serves it, does not answer: %s", a.Spec.Service, available.Message)),
 			map[string]string{"SERVICE": a.Spec.Service.String()})
 	}
 	return err
@@ -71,7 +72,7 @@ func (v *view) webhooks(ctx context.Context) error {
 				for _, r := range w.Rules {
 					refuses = append(refuses, strings.Join(r.Operations, "|")+" of "+strings.Join(r.Resources, ", "))
 				}
-				v.found(object(kind, c.Metadata), faults.Found("webhook-unavailable", fmt.Sprintf("Service %s has no endpoint for webhook %s, so the API server refuses the requests that the webhook should check",
+				v.found(object(kind, c.Metadata), faults.Found(fault.WebhookUnavailable, fmt.Sprintf("Service %s has no endpoint for webhook %s, so the API server refuses the requests that the webhook should check",
 					to, w.Name), refuses...), map[string]string{"SERVICE": to.String()})
 			}
 		}

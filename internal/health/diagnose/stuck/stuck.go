@@ -14,40 +14,22 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/remote"
 )
 
 // Report is what is stuck; it is what `muster diagnose stuck -o json` prints.
 type Report struct {
-	Schema    string    `json:"schema"`
-	Namespace string    `json:"namespace,omitempty"` // empty is all
-	Findings  []Finding `json:"findings"`            // causes before what follows from them
-	Unread    []string  `json:"unread"`              // what could not be read, with the reasons
-}
-
-// Finding is a cause with the objects that are stuck because of it.
-type Finding struct {
-	diagnose.Finding
-	Objects []Object `json:"objects"`
-}
-
-// Object is one that is stuck.
-type Object struct {
-	Kind      string    `json:"kind"` // as kubectl takes it
-	Namespace string    `json:"namespace,omitempty"`
-	Name      string    `json:"name"`
-	Since     time.Time `json:"since,omitzero"` // when it was to be deleted, or was created
-}
-
-// String returns the object as people write it.
-func (o Object) String() string {
-	return o.Kind + " " + objects.Meta{Namespace: o.Namespace, Name: o.Name}.String()
+	Schema    string             `json:"schema"`
+	Namespace string             `json:"namespace,omitempty"` // empty is all
+	Findings  []diagnose.Finding `json:"findings"`            // causes before what follows from them
+	Unread    []string           `json:"unread"`              // what could not be read, with the reasons
 }
 
 // patch returns the command that removes the object's finalizers. The name of a Role may have any character
 // but / and %, and look like an option.
-func (o Object) patch() string {
+func patch(o diagnose.Object) string {
 	argv := []string{"kubectl"}
 	if o.Namespace != "" {
 		argv = append(argv, "-n", o.Namespace)
@@ -89,7 +71,7 @@ type view struct {
 // Diagnose finds what is stuck in a namespace, or in all.
 func Diagnose(ctx context.Context, api objects.Getter, namespace string, now time.Time) (Report, error) {
 	v := &view{Getter: api, namespace: namespace, now: now, nodes: map[string]diagnose.Node{}}
-	v.report = Report{Schema: "muster/stuck/v1", Namespace: namespace, Findings: []Finding{}, Unread: []string{}}
+	v.report = Report{Schema: "muster/stuck/v1", Namespace: namespace, Findings: []diagnose.Finding{}, Unread: []string{}}
 	nodes, err := objects.List[diagnose.Node](ctx, api, kube.Nodes, nil)
 	if err != nil {
 		return v.report, err
@@ -124,14 +106,14 @@ func (v *view) late(m objects.Meta) bool {
 
 // found adds an object to the finding of its cause. words are put into the remedy, which is that
 // of the first object.
-func (v *view) found(o Object, f *diagnose.Finding, words map[string]string) {
+func (v *view) found(o diagnose.Object, f *diagnose.Finding, words map[string]string) {
 	for i, have := range v.report.Findings {
 		if have.Fault == f.Fault && have.Says == f.Says {
 			v.report.Findings[i].Objects = append(have.Objects, o)
 			return
 		}
 	}
-	all := map[string]string{"NAMESPACE": o.Namespace, "NAME": quoted(o.Name), "KIND": o.Kind, "PATCH": o.patch()}
+	all := map[string]string{"NAMESPACE": o.Namespace, "NAME": quoted(o.Name), "KIND": o.Kind, "PATCH": patch(o)}
 	maps.Copy(all, words)
 	// Longer words first: one is the beginning of another.
 	names := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return len(b) - len(a) })
@@ -140,11 +122,12 @@ func (v *view) found(o Object, f *diagnose.Finding, words map[string]string) {
 		pairs = append(pairs, name, all[name])
 	}
 	f.Remedy = strings.NewReplacer(pairs...).Replace(f.Remedy)
-	v.report.Findings = append(v.report.Findings, Finding{*f, []Object{o}})
+	f.Objects = []diagnose.Object{o}
+	v.report.Findings = append(v.report.Findings, *f)
 }
 
-func object(kind string, m objects.Meta) Object {
-	o := Object{Kind: kind, Namespace: m.Namespace, Name: m.Name, Since: m.CreationTimestamp}
+func object(kind string, m objects.Meta) diagnose.Object {
+	o := diagnose.Object{Kind: kind, Namespace: m.Namespace, Name: m.Name, Since: m.CreationTimestamp}
 	if m.DeletionTimestamp != nil {
 		o.Since = *m.DeletionTimestamp
 	}
@@ -164,7 +147,7 @@ func (v *view) podsLeft(context.Context) error {
 			if cause == nil || age < patience || age < startPatience && p.Starting() {
 				continue
 			}
-			f := faults.Found("pod-pending", cause.Says)
+			f := faults.Found(fault.PodPending, cause.Says)
 			f.Remedy = cause.Remedy
 			v.found(o, f, nil)
 		}
@@ -173,20 +156,20 @@ func (v *view) podsLeft(context.Context) error {
 }
 
 // notEnded explains a pod that was to end long ago.
-func (v *view) notEnded(o Object, p objects.Pod) {
+func (v *view) notEnded(o diagnose.Object, p objects.Pod) {
 	name := p.Spec.NodeName
 	node, exists := v.nodes[name]
 	runs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c objects.Container) bool { return c.State.Running != nil })
 	switch {
 	case exists && node.Lost() != nil:
-		v.found(o, faults.Found("pod-node-lost", fmt.Sprintf("node %s does not report to the API server", name)), map[string]string{"NODE": name})
+		v.found(o, faults.Found(fault.PodNodeLost, fmt.Sprintf("node %s does not report to the API server", name)), map[string]string{"NODE": name})
 	case len(p.Metadata.Finalizers) > 0 && !runs:
 		v.finalizers(o, p.Metadata)
 	case name == "" || !exists:
-		v.found(o, faults.Found("controller-late", "its node does not exist, and Kubernetes has not deleted it"), nil)
+		v.found(o, faults.Found(fault.ControllerLate, "its node does not exist, and Kubernetes has not deleted it"), nil)
 	default:
 		warnings := v.warnings[p.Metadata.String()]
-		v.found(o, faults.Found("pod-not-ended", fmt.Sprintf("node %s reports to the API server, but has not stopped the pod", name), warnings[max(len(warnings)-3, 0):]...),
+		v.found(o, faults.Found(fault.PodNotEnded, fmt.Sprintf("node %s reports to the API server, but has not stopped the pod", name), warnings[max(len(warnings)-3, 0):]...),
 			map[string]string{"NODE": name})
 	}
 }
@@ -197,22 +180,22 @@ var own = []string{
 }
 
 // finalizers explains an object that waits for finalizers, by the first one that says most.
-func (v *view) finalizers(o Object, m objects.Meta) {
+func (v *view) finalizers(o diagnose.Object, m objects.Meta) {
 	others := slices.DeleteFunc(slices.Clone(m.Finalizers), func(f string) bool { return slices.Contains(own, f) })
 	switch {
 	case slices.Contains(others, "foregroundDeletion"):
-		v.found(o, faults.Found("owned-left", "its dependent objects are not deleted yet"), nil)
+		v.found(o, faults.Found(fault.OwnedLeft, "its dependent objects are not deleted yet"), nil)
 	case slices.Contains(others, "service.kubernetes.io/load-balancer-cleanup"):
-		v.found(o, faults.Found("load-balancer-left", "its load balancer has not been deleted"), nil)
+		v.found(o, faults.Found(fault.LoadBalancerLeft, "its load balancer has not been deleted"), nil)
 	case len(others) > 0:
 		says := "no controller has removed the finalizer " + others[0]
 		if by := m.SetBy(others[0]); by != "" {
 			says += ", which " + by + " has set"
 		}
-		v.found(o, faults.Found("finalizer-left", says), nil)
+		v.found(o, faults.Found(fault.FinalizerLeft, says), nil)
 	case len(m.Finalizers) > 0:
-		v.found(o, faults.Found("controller-late", "kube-controller-manager has not removed the finalizer "+m.Finalizers[0]), nil)
+		v.found(o, faults.Found(fault.ControllerLate, "kube-controller-manager has not removed the finalizer "+m.Finalizers[0]), nil)
 	default:
-		v.found(o, faults.Found("controller-late", "Kubernetes has not deleted it, although nothing keeps it"), nil)
+		v.found(o, faults.Found(fault.ControllerLate, "Kubernetes has not deleted it, although nothing keeps it"), nil)
 	}
 }

@@ -166,7 +166,7 @@ On this page, PATCH stands for ` + "`kubectl -n NAMESPACE patch KIND NAME --type
 The sample messages come from muster's tests.
 `
 
-func names(f stuck.Finding) string {
+func names(f diagnose.Finding) string {
 	var all []string
 	for _, o := range f.Objects {
 		all = append(all, o.String())
@@ -185,11 +185,11 @@ func TestFaults(t *testing.T) {
 				t.Fatalf("want 1 finding: %+v, %v", got, err)
 			}
 			f := got.Findings[0]
-			if f.Fault != r.fault || f.Says != r.says || names(f) != r.objects || !strings.Contains(f.Remedy, r.remedy) {
-				t.Errorf("%s: %+v\nwant %+v", names(f), f.Finding, r)
+			if string(f.Fault) != r.fault || f.Says != r.says || names(f) != r.objects || !strings.Contains(f.Remedy, r.remedy) {
+				t.Errorf("%s: %+v\nwant %+v", names(f), f, r)
 			}
 			if said[r.fault] == nil {
-				said[r.fault] = &f.Finding
+				said[r.fault] = &f
 			}
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -35,7 +36,7 @@ func (v *view) claims(ctx context.Context) error {
 			v.finalizers(o, c.Metadata)
 			continue
 		}
-		v.found(o, faults.Found("claim-used", "these pods use the claim: "+strings.Join(users, ", ")), map[string]string{"POD": users[0]})
+		v.found(o, faults.Found(fault.ClaimUsed, "these pods use the claim: "+strings.Join(users, ", ")), map[string]string{"POD": users[0]})
 	}
 	return err
 }
@@ -64,11 +65,11 @@ func (v *view) volumes(ctx context.Context) error {
 		driver := cmp.Or(p.Spec.CSI.Driver, "the storage driver")
 		switch {
 		case late && p.Status.Phase == "Bound" && claim != nil:
-			v.found(o, faults.Found("volume-claimed", fmt.Sprintf("the volume is bound to claim %s", claim)), map[string]string{"NAMESPACE": claim.Namespace, "CLAIM": claim.Name})
+			v.found(o, faults.Found(fault.VolumeClaimed, fmt.Sprintf("the volume is bound to claim %s", claim)), map[string]string{"NAMESPACE": claim.Namespace, "CLAIM": claim.Name})
 		case p.Status.Phase == "Failed":
-			v.found(o, faults.Found("volume-not-removed", fmt.Sprintf("%s could not delete the volume: %s", driver, p.Status.Message)), nil)
+			v.found(o, faults.Found(fault.VolumeNotRemoved, fmt.Sprintf("%s could not delete the volume: %s", driver, p.Status.Message)), nil)
 		case slices.ContainsFunc(p.Metadata.Finalizers, func(f string) bool { return !slices.Contains(own, f) }):
-			v.found(o, faults.Found("volume-not-removed", driver+" has not deleted the volume"), nil)
+			v.found(o, faults.Found(fault.VolumeNotRemoved, driver+" has not deleted the volume"), nil)
 		default:
 			v.finalizers(o, p.Metadata)
 		}
@@ -100,7 +101,7 @@ func (v *view) attachments(ctx context.Context) error {
 		if message := a.Status.DetachError.Message; message != "" {
 			says += ": " + message
 		}
-		v.found(object("volumeattachment", a.Metadata), faults.Found("volume-attached", says), map[string]string{"NODE": a.Spec.NodeName})
+		v.found(object("volumeattachment", a.Metadata), faults.Found(fault.VolumeAttached, says), map[string]string{"NODE": a.Spec.NodeName})
 	}
 	return err
 }
