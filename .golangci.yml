@@ -42,7 +42,7 @@ linters:
           files: ["$all", "!$test", "!**/proxier/daemon/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/bench/hollow/*.go", "!**/e2e/outage/*.go"]
           deny:
             - pkg: k8s.io/client-go
-              desc: it makes programs slow to start; host.API asks the API server
+              desc: it makes programs slow to start; kube.API asks the API server
         proxier:
           files: ["**/proxier/**/*.go", "!**/phases/**/*.go"]
           deny:

@@ -38,13 +38,8 @@ func Revocation(r pki.Revocation) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	// JSON is YAML.
-	text, err := json.Marshal(map[string]any{
-		"apiVersion": "v1", "kind": "ConfigMap",
-		"metadata": map[string]string{"namespace": RevocationsNamespace, "name": RevocationsName},
-		"data":     map[string]string{r.Node: string(entry)},
-	})
-	return Object{APIVersion: "v1", Kind: "ConfigMap", Namespace: RevocationsNamespace, Name: RevocationsName, YAML: text}, err
+	text := kube.ConfigMap{Metadata: kube.Meta{Namespace: RevocationsNamespace, Name: RevocationsName}, Data: map[string]string{r.Node: string(entry)}}.JSON()
+	return Object{APIVersion: "v1", Kind: "ConfigMap", Namespace: RevocationsNamespace, Name: RevocationsName, YAML: text}, nil
 }
 
 // Revocations reads the ConfigMap as the API server returns it, by name of node.

@@ -11,8 +11,8 @@ import (
 	"net"
 	"slices"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -94,9 +94,9 @@ func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 
 // asKubeadm returns the credentials of kubeadm's administrator for the API server of a host, whose certificate
 // does not have the loopback address.
-func (s State) asKubeadm(name string) host.Credentials {
+func (s State) asKubeadm(name string) kube.Credentials {
 	arguments := s.Facts[name].Kubeadm.Arguments[inventory.APIServer]
-	return host.Credentials{
+	return kube.Credentials{
 		Server: "https://" + net.JoinHostPort(arguments["advertise-address"], arguments["secure-port"]),
 		CA:     phases.PKI(pki.Kubernetes.CertFile()), Kubeconfig: templates.KubeadmAdminConf,
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/daemon/etcd/membership"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
@@ -86,7 +87,7 @@ func stacked(controlPlanes, workers int) []string {
 
 func node(ready string) diagnose.Node {
 	var n diagnose.Node
-	n.Status.Conditions = []diagnose.NodeCondition{{Type: "Ready", Status: ready}}
+	n.Status.Conditions = kube.Conditions{{Type: "Ready", Status: ready}}
 	return n
 }
 

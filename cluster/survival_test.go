@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 )
@@ -119,7 +120,7 @@ func TestDisruption(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := cluster.State{Members: c.members, Facts: map[string]facts.Facts{"cp-1": {Cluster: "demo"}, "cp-2": {Cluster: "demo"}, "cp-3": {Cluster: "demo"}}}
 			var worker diagnose.Node
-			worker.Status.Conditions = []diagnose.NodeCondition{{Type: "Ready", Status: "True"}}
+			worker.Status.Conditions = kube.Conditions{{Type: "Ready", Status: "True"}}
 			s.Nodes, s.Facts["w-1"] = map[string]diagnose.Node{"w-1": worker}, facts.Facts{Cluster: "demo"}
 			s.Facts[c.empty] = facts.Facts{}
 			delete(s.Facts, c.away)

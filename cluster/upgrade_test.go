@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/apiuse"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -30,7 +31,7 @@ func upgradable(version, emulated string) cluster.State {
 		var n diagnose.Node
 		n.Metadata.Name = name
 		n.Status.NodeInfo.KubeletVersion = "v" + version
-		n.Status.Conditions = []diagnose.NodeCondition{{Type: "Ready", Status: "True"}}
+		n.Status.Conditions = kube.Conditions{{Type: "Ready", Status: "True"}}
 		s.Nodes[name] = n
 		f.Kubernetes, f.Kubelet = []string{version}, version
 		if name == "cp-1" {

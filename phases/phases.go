@@ -18,7 +18,6 @@ import (
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
@@ -246,16 +245,16 @@ func (c Cluster) ServiceIP(n int) ([]netip.Addr, error) {
 const DNSIndex = 10
 
 // AsAdmin returns the credentials of muster on a control plane, for its own API server.
-func (c Cluster) AsAdmin() host.Credentials {
+func (c Cluster) AsAdmin() kube.Credentials {
 	admin := pki.SuperAdmin()
-	return host.Credentials{
+	return kube.Credentials{
 		Server: OwnServer(), CA: PKI(pki.Kubernetes.CertFile()), Cert: PKI(admin.CertFile()), Key: PKI(admin.KeyFile()),
 	}
 }
 
 // AsKubelet returns the credentials of a host's own kubelet.
-func (c Cluster) AsKubelet() host.Credentials {
-	return host.Credentials{
+func (c Cluster) AsKubelet() kube.Credentials {
+	return kube.Credentials{
 		Server: AnyServer(), CA: PKI(pki.Kubernetes.CertFile()), Cert: step.KubeletClientCert, Key: step.KubeletClientCert,
 	}
 }

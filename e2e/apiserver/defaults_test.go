@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/manifeststep"
 )
@@ -85,7 +85,7 @@ func TestOwnersOfClaimsAreDeletedOnlyWithConsent(t *testing.T) {
 	m.ownClaim("stock")
 	m.fails(charts(m.chart("shop", setting("shop", "a"))+", namespace: default"), "the upgrade would delete the Database stock")
 
-	all, err := manifeststep.DependentClaims(host.Reader(t.Context(), m.Host.API, server.As))
+	all, err := manifeststep.DependentClaims(kube.Reader(t.Context(), m.Host.API, server.As))
 	m.must(err)
 	keeps := manifeststep.ManifestsPruned{Objects: []manifeststep.Manifest{{APIVersion: "example.org/v2", Kind: "Database", Name: "orders"}}, Releases: []string{"default/shop"}}
 	if lost := keeps.Deletes(all); len(lost) > 0 {

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -37,7 +36,7 @@ type configMap struct {
 // systemConfigMap returns a ConfigMap of kube-system and its size in JSON, which is larger than that in etcd.
 func (w world) systemConfigMap(name string) (configMap, int) {
 	w.T.Helper()
-	text, err := server.API.Call(w.T.Context(), server.As, host.Call{Method: http.MethodGet, Path: kube.SystemConfigMaps + "/" + name})
+	text, err := server.API.Call(w.T.Context(), server.As, kube.Call{Method: http.MethodGet, Path: kube.SystemConfigMaps + "/" + name})
 	if err != nil {
 		w.T.Fatal(err)
 	}
@@ -55,7 +54,7 @@ func (w world) replace(c configMap) {
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	call := host.Call{Method: http.MethodPut, Path: kube.SystemConfigMaps + "/" + c.Metadata.Name, ContentType: "application/json", Body: body}
+	call := kube.Call{Method: http.MethodPut, Path: kube.SystemConfigMaps + "/" + c.Metadata.Name, ContentType: "application/json", Body: body}
 	if _, err := server.API.Call(w.T.Context(), server.As, call); err != nil {
 		w.T.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/addons"
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
@@ -45,7 +45,7 @@ func (w world) leave(before []pki.Revocation, from, to int, now time.Time) []pki
 			err = errors.Join(err, s.Do(w.T.Context(), w.Host))
 		}
 	}
-	all, unread := addons.ListRevocations("", host.Reader(w.T.Context(), server.API, server.As))
+	all, unread := addons.ListRevocations("", kube.Reader(w.T.Context(), server.API, server.As))
 	if err := errors.Join(err, unread); err != nil {
 		w.T.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestTwentyThousandDepartures(t *testing.T) {
 	if len(all) != count {
 		t.Fatalf("%d departures are listed", len(all))
 	}
-	some, err := addons.ListRevocations(departed(777), host.Reader(t.Context(), server.API, server.As))
+	some, err := addons.ListRevocations(departed(777), kube.Reader(t.Context(), server.API, server.As))
 	if len(some) > count/100 || !slices.ContainsFunc(some, func(r pki.Revocation) bool { return r.Node == departed(777) }) {
 		t.Errorf("a signer reads %d departures: %v", len(some), err)
 	}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/encryption"
@@ -44,8 +43,8 @@ func (f *Fleet) serving(unit string) *Machine {
 	return nil
 }
 
-// Call sends a request to an API server; see host.API.
-func (p *process) Call(ctx context.Context, as host.Credentials, c host.Call) (body []byte, err error) {
+// Call sends a request to an API server; see kube.API.
+func (p *process) Call(ctx context.Context, as kube.Credentials, c kube.Call) (body []byte, err error) {
 	if !p.exists(as.Cert) || !p.exists(as.CA) {
 		return nil, fmt.Errorf("open %s: no such file", as.Cert)
 	}
@@ -73,7 +72,7 @@ func (p *process) Call(ctx context.Context, as host.Credentials, c host.Call) (b
 var emulated = regexp.MustCompile(`--emulated-version=1\.(\d+)`)
 
 // answer is the machine's API server.
-func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
+func (m *Machine) answer(ctx context.Context, c kube.Call) ([]byte, error) {
 	u := m.units[templates.APIServerService]
 	switch {
 	case c.Path == "/version":
@@ -85,7 +84,7 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 	case c.Path == "/metrics":
 		return fmt.Appendf(nil, "apiserver_encryption_config_controller_last_config_info{hash=%q} 1\n", encryption.Hash([]byte(m.read(encryption.Path)))), nil
 	case !m.reachesEtcd():
-		return nil, &host.StatusError{Code: http.StatusInternalServerError, Message: "etcdserver: no leader"}
+		return nil, &kube.StatusError{Code: http.StatusInternalServerError, Message: "etcdserver: no leader"}
 	case strings.HasPrefix(c.Path, kube.In(kube.Leases, "kube-node-lease")+"/"): // in the model, the Node shows a silent kubelet at once
 		return []byte(`{"spec": {"renewTime": "2200-01-01T00:00:00Z"}}`), nil
 	case strings.HasPrefix(c.Path, "/readyz"):
@@ -98,14 +97,14 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 	at, query, _ := strings.Cut(c.Path, "?")
 	values, _ := url.ParseQuery(query)
 	if name, selects := strings.CutPrefix(values.Get("fieldSelector"), "metadata.name="); selects {
-		one, _ := api.Call(ctx, host.Credentials{}, host.Call{Method: http.MethodGet, Path: at + "/" + name}) // or none
+		one, _ := api.Call(ctx, kube.Credentials{}, kube.Call{Method: http.MethodGet, Path: at + "/" + name}) // or none
 		return fmt.Appendf(nil, `{"items":[%s]}`, one), nil
 	}
 	more := m.fleet.More[at]
 	if more != nil && values.Has("continue") {
 		return more(c.Path)
 	}
-	body, err := api.Call(ctx, host.Credentials{}, c)
+	body, err := api.Call(ctx, kube.Credentials{}, c)
 	if err == nil && more != nil && !strings.Contains(query, "spec.nodeName") {
 		return append(body[:len(body)-1], `,"metadata":{"continue":"0"}}`...), nil
 	}
@@ -121,7 +120,7 @@ func (m *Machine) answer(ctx context.Context, c host.Call) ([]byte, error) {
 // ping is the machine's kubelet, as the API server passes its answer on. m may be nil.
 func (m *Machine) ping() ([]byte, error) {
 	if m == nil || !m.active(templates.KubeletService) {
-		return nil, &host.StatusError{Code: http.StatusServiceUnavailable, Message: "error trying to reach service: connection refused"}
+		return nil, &kube.StatusError{Code: http.StatusServiceUnavailable, Message: "error trying to reach service: connection refused"}
 	}
 	return []byte("ok"), nil
 }
@@ -163,8 +162,8 @@ func (m *Machine) report() {
 		if f.api.Object(at) == nil {
 			f.api.Add(at, fmt.Sprintf("{apiVersion: v1, kind: Node, spec: {podCIDR: 10.%d.%d.0/24%s}}", 128+m.index/256, m.index%256, m.startupTaint()))
 		}
-		patch := host.Call{Method: http.MethodPatch, Path: at, ContentType: "application/merge-patch+json", Body: []byte(`{"status":{` + status + `}}`)}
-		if _, err := f.api.Call(context.Background(), host.Credentials{}, patch); err != nil {
+		patch := kube.Call{Method: http.MethodPatch, Path: at, ContentType: "application/merge-patch+json", Body: []byte(`{"status":{` + status + `}}`)}
+		if _, err := f.api.Call(context.Background(), kube.Credentials{}, patch); err != nil {
 			f.violate("report the node %s: %v", m.Name, err)
 		}
 		m.reported = status

@@ -8,7 +8,7 @@ import (
 	xssh "golang.org/x/crypto/ssh"
 
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/phases/preflight"
@@ -52,7 +52,7 @@ func (m *Machine) HostKey() string {
 }
 
 // API returns the API as a service on the machine sees it, until the machine is turned off.
-func (m *Machine) API() host.API {
+func (m *Machine) API() kube.API {
 	p, _ := m.spawn()
 	return p
 }

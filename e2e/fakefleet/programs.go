@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/image/imagearchive/archivetest"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/steptest"
 	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/phases"
@@ -246,13 +246,13 @@ func (p *process) kubectl(ctx context.Context, stdin io.Reader, argv []string) (
 	if !slices.Contains(argv, "--raw") {
 		return "", fmt.Errorf("kubectl on a fake host knows only get --raw: %w", errors.ErrUnsupported)
 	}
-	call := host.Call{Method: http.MethodGet, Path: argv[len(argv)-1]}
+	call := kube.Call{Method: http.MethodGet, Path: argv[len(argv)-1]}
 	if slices.Contains(argv, "create") {
 		object, err := io.ReadAll(stdin)
 		if err != nil {
 			return "", err
 		}
-		call = host.Call{Method: http.MethodPost, Path: call.Path, ContentType: "application/json", Body: object}
+		call = kube.Call{Method: http.MethodPost, Path: call.Path, ContentType: "application/json", Body: object}
 	}
 	body, err := p.Call(ctx, phases.Cluster{}.AsAdmin(), call)
 	return string(body), err

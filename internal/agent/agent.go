@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/agent/records"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 )
@@ -120,7 +121,7 @@ func (a *Agent) read(ctx context.Context, r protocol.Request, w *protocol.Writer
 		key, err := a.encryptionKey(r.Name)
 		return answer(w, protocol.Data{Data: key}, err)
 	case protocol.OpGet:
-		object, err := a.Host.API.Call(ctx, r.As, host.Call{Method: http.MethodGet, Path: r.Name})
+		object, err := a.Host.API.Call(ctx, r.As, kube.Call{Method: http.MethodGet, Path: r.Name})
 		return answer(w, protocol.Data{Data: object}, err)
 	case protocol.OpAPIUse:
 		report, err := a.apiUse(ctx, r.As)
@@ -368,7 +369,7 @@ func (e applier) do(ctx context.Context, s step.Step) error {
 // host returns the host for steps that do not wait by themselves. Its API calls are
 // repeated while the API server is unavailable.
 func (e applier) host() *host.Host {
-	return e.agent.Host.WithAPI(host.RetryingAPI{API: e.agent.Host.API})
+	return e.agent.Host.WithAPI(kube.RetryingAPI{API: e.agent.Host.API})
 }
 
 // waiting calls wait with a function that sends what the step waits for. If sending
@@ -432,7 +433,7 @@ func (e applier) fail(ctx context.Context, s step.Step, err error) error {
 	event := step.Event{
 		Index: e.index, Text: s.String(), State: step.Failed, Took: time.Since(e.start), Cause: err.Error(),
 	}
-	if host.IsWebhookDown(err) {
+	if kube.IsWebhookDown(err) {
 		event.Remedy = diagnose.NotCreated("object", err).Remedy + "; then run the same command again"
 	} else if ctx.Err() == nil {
 		e.explain(ctx, s, &event)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/muster-project/muster/internal/agent"
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/apiuse"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
@@ -88,7 +88,7 @@ func TestAPIUse(t *testing.T) {
 	h := newHost(t)
 	s := h.dial()
 	ask := func() (apiuse.Report, error) {
-		return protocol.Call[apiuse.Report](t.Context(), s, protocol.Request{Op: protocol.OpAPIUse, As: host.Credentials{Server: "https://127.0.0.1:6443"}})
+		return protocol.Call[apiuse.Report](t.Context(), s, protocol.Request{Op: protocol.OpAPIUse, As: kube.Credentials{Server: "https://127.0.0.1:6443"}})
 	}
 	if _, err := ask(); err == nil || !strings.Contains(err.Error(), "read the API server's metrics: ") {
 		t.Errorf("without an API server: %v", err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 )
@@ -40,7 +41,7 @@ func TestRestartsWhileANodeIsAwaited(t *testing.T) {
 		h := newHost(t)
 		h.restarts("kubelet.service", 7*time.Second, "exit-code")
 		h.Exec.Journal["kubelet.service"] = "E0301 12:00:00.000000 12 kubelet.go:1] cannot start kubepods.slice\nI0301 12:00:02.000000 13 server.go:1] starting\n"
-		events, err := h.apply(apistep.NodeReady{As: host.Credentials{Cert: "/none"}, Node: "w-1", Timeout: time.Minute})
+		events, err := h.apply(apistep.NodeReady{As: kube.Credentials{Cert: "/none"}, Node: "w-1", Timeout: time.Minute})
 		line := func(times string) string {
 			return "systemd has restarted kubelet.service " + times + " (result: exit-code); its last error: kubelet.go:1] cannot start kubepods.slice"
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/pod"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // countingAPI counts the calls of each second.
@@ -19,7 +20,7 @@ type countingAPI struct {
 	calls map[int64]int
 }
 
-func (a *countingAPI) Call(context.Context, host.Credentials, host.Call) ([]byte, error) {
+func (a *countingAPI) Call(context.Context, kube.Credentials, kube.Call) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.calls[time.Now().Unix()]++
@@ -31,7 +32,7 @@ func TestPodsOfAThousandNodesEndAtALimitedRate(t *testing.T) {
 		api := &countingAPI{calls: map[int64]int{}}
 		var session try
 		for range 1000 {
-			session.objects = append(session.objects, pod.NewObject(&host.Host{API: api}, host.Credentials{}))
+			session.objects = append(session.objects, pod.NewObject(&host.Host{API: api}, kube.Credentials{}))
 		}
 		if err := session.end(t.Context()); err != nil {
 			t.Fatal(err)

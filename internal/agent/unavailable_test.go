@@ -6,20 +6,20 @@ import (
 	"context"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 )
 
 // electing is an API server whose etcd has no leader for some requests.
 type electing struct {
-	host.API
+	kube.API
 	requests int
 }
 
-func (e *electing) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (e *electing) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	if e.requests > 0 {
 		e.requests--
-		return nil, &host.StatusError{Code: 500, Message: "etcdserver: leader changed"}
+		return nil, &kube.StatusError{Code: 500, Message: "etcdserver: leader changed"}
 	}
 	return e.API.Call(ctx, as, c)
 }
@@ -41,7 +41,7 @@ func TestApplyDuringElection(t *testing.T) {
 // What the API server refuses for good is reported at once.
 func TestApplyRefused(t *testing.T) {
 	h := newHost(t)
-	h.API.Fail = &host.StatusError{Code: 403, Message: "forbidden"}
+	h.API.Fail = &kube.StatusError{Code: 403, Message: "forbidden"}
 	if events, err := h.apply(step.Object{Path: "/api/v1/namespaces", Name: "one"}); err == nil || events[0].State != step.Failed {
 		t.Errorf("%v: %+v", err, events)
 	}

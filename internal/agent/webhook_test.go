@@ -10,20 +10,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 )
 
 // lateWebhook refuses all writes until its pod has started.
 type lateWebhook struct {
-	host.API
+	kube.API
 	starts time.Time
 }
 
-func (w lateWebhook) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (w lateWebhook) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	if c.Method != http.MethodGet && time.Now().Before(w.starts) {
-		return nil, &host.StatusError{Code: http.StatusInternalServerError, Message: `failed calling webhook "policy"`}
+		return nil, &kube.StatusError{Code: http.StatusInternalServerError, Message: `failed calling webhook "policy"`}
 	}
 	return w.API.Call(ctx, as, c)
 }

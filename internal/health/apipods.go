@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 )
@@ -22,7 +22,7 @@ type podStarter interface {
 
 // podCreator is what a podStarter may be, too; *pool.Pool is one.
 type podCreator interface {
-	CreatePod(ctx context.Context, host string, as host.Credentials, node string) (diagnose.Pod, error)
+	CreatePod(ctx context.Context, host string, as kube.Credentials, node string) (diagnose.Pod, error)
 	EnterPod(ctx context.Context, host string, created diagnose.Pod) error
 }
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
@@ -34,7 +34,7 @@ func (s *servers) Reach(_ context.Context, names []string) error {
 	return nil
 }
 
-func (s *servers) Get(_ context.Context, name string, _ host.Credentials, path string) ([]byte, error) {
+func (s *servers) Get(_ context.Context, name string, _ kube.Credentials, path string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.read[name] = true

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -23,7 +23,7 @@ type proxying struct {
 	err error
 }
 
-func (p proxying) Get(ctx context.Context, _ string, _ host.Credentials, path string) ([]byte, error) {
+func (p proxying) Get(ctx context.Context, _ string, _ kube.Credentials, path string) ([]byte, error) {
 	switch {
 	case !strings.Contains(path, "/proxy/"):
 		return nil, hostconn.ErrNotConnected // kubectl answers

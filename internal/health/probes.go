@@ -12,11 +12,11 @@ import (
 	"sync"
 
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -49,7 +49,7 @@ type examiner interface {
 	Examine(ctx context.Context, host string) (diagnose.Examination, error)
 	StartPeer(ctx context.Context, host string) (diagnose.Pod, error)
 	Facts(ctx context.Context, hosts []string) (map[string]facts.Facts, error)
-	CreateService(ctx context.Context, host string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
+	CreateService(ctx context.Context, host string, as kube.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
 }
 
 // Probe runs the probes of the named hosts, whose pods are each other's peers. If the first one is a control plane, it is

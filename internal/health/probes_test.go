@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
@@ -32,7 +32,7 @@ func (fullNode) Examine(context.Context, string) (diagnose.Examination, error) {
 	return diagnose.Examination{Probes: diagnose.Probes{templates.APIServerService: nil, templates.KubeletService: nil, "node": nil}}, nil
 }
 
-func (fullNode) CreatePod(context.Context, string, host.Credentials, string) (diagnose.Pod, error) {
+func (fullNode) CreatePod(context.Context, string, kube.Credentials, string) (diagnose.Pod, error) {
 	return diagnose.Pod{Finding: diagnose.NotTried("the node is full")}, nil
 }
 
@@ -46,7 +46,7 @@ func (fullNode) PodReaches(context.Context, string, diagnose.Aims) (diagnose.Rea
 	return diagnose.Reached{API: true, DNS: true}, nil
 }
 
-func (fullNode) CreateService(context.Context, string, host.Credentials, connectivity.ServiceSpec) (connectivity.Service, error) {
+func (fullNode) CreateService(context.Context, string, kube.Credentials, connectivity.ServiceSpec) (connectivity.Service, error) {
 	return connectivity.Service{}, nil
 }
 

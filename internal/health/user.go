@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
@@ -33,7 +32,7 @@ import (
 
 // workTester is a Hosts that can write to the API; *pool.Pool is one.
 type workTester interface {
-	TryWork(ctx context.Context, name string, as host.Credentials) ([]diagnose.Finding, error)
+	TryWork(ctx context.Context, name string, as kube.Credentials) ([]diagnose.Finding, error)
 }
 
 // These limit the load of test pods on the API server. A pod costs one write of muster for its start, and one for its end.
@@ -132,11 +131,8 @@ func (l *look) work(ctx context.Context) diagnose.Probes {
 
 // workload is a Deployment or a DaemonSet.
 type workload struct {
-	Metadata struct {
-		Name          string
-		ManagedFields []struct{ Manager string }
-	}
-	Status struct{ Replicas, AvailableReplicas, DesiredNumberScheduled, NumberAvailable int }
+	Metadata kube.ManagedMeta
+	Status   struct{ Replicas, AvailableReplicas, DesiredNumberScheduled, NumberAvailable int }
 }
 
 // addons finds workloads of muster in kube-system that have pods, of which none is available.
@@ -149,7 +145,7 @@ func (l *look) addons(ctx context.Context) *diagnose.Finding {
 			return diagnose.About("", fault.AddonDown, "the "+kind+" of kube-system cannot be listed", err.Error())
 		}
 		for _, w := range all {
-			ours := slices.Contains(w.Metadata.ManagedFields, struct{ Manager string }{step.FieldManager})
+			ours := w.Metadata.WrittenBy(step.FieldManager)
 			if s := w.Status; ours && s.Replicas+s.DesiredNumberScheduled > 0 && s.AvailableReplicas+s.NumberAvailable == 0 {
 				down = append(down, w.Metadata.Name)
 			}

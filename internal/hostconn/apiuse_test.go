@@ -6,8 +6,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -15,7 +15,7 @@ func TestAPIUse(t *testing.T) {
 	f := newFleet(t)
 	f.machines["cp-1"].put(t, templates.AuditLogPath, `{"user":{"username":"alice"},"objectRef":{"resource":"endpoints","apiVersion":"v1"},`+
 		`"requestReceivedTimestamp":"2026-03-01T12:00:00.000000Z","annotations":{"k8s.io/deprecated":"true"}}`+"\n")
-	found, err := f.APIUse(t.Context(), []string{"cp-1", "w-9"}, host.Credentials{Cert: "admin.crt"})
+	found, err := f.APIUse(t.Context(), []string{"cp-1", "w-9"}, kube.Credentials{Cert: "admin.crt"})
 	var failed *hostconn.HostError
 	if !errors.As(err, &failed) || failed.Host != "w-9" || len(found) != 1 {
 		t.Errorf("%d reports, %v", len(found), err)

@@ -17,14 +17,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/peer"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/bundle/bundletest"
 	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/testutil/sshtest"
 	"github.com/muster-project/muster/inventory"
 )
@@ -243,7 +243,7 @@ type fakeAPI struct {
 	calls []string
 }
 
-func (a *fakeAPI) Call(_ context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (a *fakeAPI) Call(_ context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.calls = append(a.calls, fmt.Sprintf("%s %s %s %s", as.Cert, c.Method, c.Path, c.Body))

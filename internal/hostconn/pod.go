@@ -8,11 +8,11 @@ import (
 	"net/netip"
 	"time"
 
-	api "github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 )
@@ -37,7 +37,7 @@ func (p *Pool) StartPeer(ctx context.Context, name string) (diagnose.Pod, error)
 
 // CreatePod has a control plane create a node's test pod in the API. It exists until EndPod of the control plane, or until
 // that connection ends. A distant deadline of ctx gives the pod more time to start.
-func (p *Pool) CreatePod(ctx context.Context, name string, as api.Credentials, node string) (diagnose.Pod, error) {
+func (p *Pool) CreatePod(ctx context.Context, name string, as kube.Credentials, node string) (diagnose.Pod, error) {
 	pause, err := p.Bundle.Lookup("pause")
 	if err != nil {
 		return diagnose.Pod{}, err
@@ -73,14 +73,14 @@ func (p *Pool) Try(ctx context.Context, name string, attempts []connectivity.Att
 
 // CreateService has a control plane create a Service for test pods. It exists until EndPod, or until
 // the connection ends.
-func (p *Pool) CreateService(ctx context.Context, name string, as api.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
+func (p *Pool) CreateService(ctx context.Context, name string, as kube.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
 	r := protocol.Request{Op: protocol.OpTestService, As: as, Endpoints: spec.Endpoints, Nodes: spec.Nodes, Headless: spec.Headless, ForDNS: spec.ForDNS}
 	return call[connectivity.Service](ctx, p, name, r)
 }
 
 // Reserve has a control plane reserve addresses of the ranges for a number of test pods. They are reserved
 // until EndPod, or until the connection ends.
-func (p *Pool) Reserve(ctx context.Context, name string, as api.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error) {
+func (p *Pool) Reserve(ctx context.Context, name string, as kube.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error) {
 	return call[[]connectivity.Reservation](ctx, p, name, protocol.Request{Op: protocol.OpReserve, As: as, Ranges: ranges, Count: pods})
 }
 
@@ -103,7 +103,7 @@ func (p *Pool) EndPod(ctx context.Context, name string) error {
 }
 
 // TryWork has a control plane test writes, admission, a controller and the scheduler, and returns what fails.
-func (p *Pool) TryWork(ctx context.Context, name string, as api.Credentials) ([]diagnose.Finding, error) {
+func (p *Pool) TryWork(ctx context.Context, name string, as kube.Credentials) ([]diagnose.Finding, error) {
 	return call[[]diagnose.Finding](ctx, p, name, protocol.Request{Op: protocol.OpWork, As: as})
 }
 
@@ -143,7 +143,7 @@ var ErrNotConnected = errors.New("its muster-node was not started")
 // program there, unlike kubectl. It does not connect either: several hosts are asked at the
 // same time, the first answer ends the others' contexts, and a connection that was begun with
 // one of these would fail for all later callers.
-func (p *Pool) Get(ctx context.Context, name string, as api.Credentials, path string) ([]byte, error) {
+func (p *Pool) Get(ctx context.Context, name string, as kube.Credentials, path string) ([]byte, error) {
 	conn, ok := p.host(name).agent.made()
 	if !ok {
 		return nil, ErrNotConnected

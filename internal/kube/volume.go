@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/selection"
 )
 
 // Volume is a PersistentVolume.
@@ -33,27 +32,7 @@ type Volume struct {
 }
 
 // nodeTerm selects the nodes that meet all of its requirements.
-type nodeTerm struct{ MatchExpressions, MatchFields []requirement }
-
-type requirement struct {
-	Key, Operator string
-	Values        []string
-}
-
-var operators = map[string]selection.Operator{
-	"In": selection.In, "NotIn": selection.NotIn, "Exists": selection.Exists, "DoesNotExist": selection.DoesNotExist,
-	"Gt": selection.GreaterThan, "Lt": selection.LessThan,
-}
-
-func selector(all []requirement) labels.Selector {
-	s := labels.NewSelector()
-	for _, r := range all {
-		// The API server has validated it. The name of a node may be too long for a label's value, and still matches.
-		one, _ := labels.NewRequirement(r.Key, operators[r.Operator], r.Values)
-		s = s.Add(*one)
-	}
-	return s
-}
+type nodeTerm struct{ MatchExpressions, MatchFields []Requirement }
 
 // nodes returns the sorted names of the nodes that match the volume's affinity. all has their labels.
 func (v Volume) nodes(all map[string]labels.Set) []string {

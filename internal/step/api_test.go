@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
@@ -75,7 +75,7 @@ func TestObjectIgnoresOthers(t *testing.T) {
 
 func TestObjectErrors(t *testing.T) {
 	w := steptest.New(t)
-	w.API.Fail = &host.StatusError{Code: 403, Message: "forbidden"}
+	w.API.Fail = &kube.StatusError{Code: 403, Message: "forbidden"}
 	o := hosts("", "a: x")
 	if now, err := o.Done(t.Context(), w.Host); now || !strings.Contains(fmt.Sprint(err), "API server: 403: forbidden") {
 		t.Errorf("got %t, %v", now, err)
@@ -91,12 +91,12 @@ func TestObjectErrors(t *testing.T) {
 
 func TestIsNotFound(t *testing.T) {
 	for err, want := range map[error]bool{
-		&host.StatusError{Code: 404}:                          true,
-		fmt.Errorf("get x: %w", &host.StatusError{Code: 404}): true,
-		&host.StatusError{Code: 403}:                          false,
+		&kube.StatusError{Code: 404}:                          true,
+		fmt.Errorf("get x: %w", &kube.StatusError{Code: 404}): true,
+		&kube.StatusError{Code: 403}:                          false,
 		errors.New("404"):                                     false,
 	} {
-		if got := host.IsNotFound(err); got != want {
+		if got := kube.IsNotFound(err); got != want {
 			t.Errorf("%v: %t", err, got)
 		}
 	}
@@ -106,7 +106,7 @@ func TestIsNotFound(t *testing.T) {
 func TestNodeReadySaysWhy(t *testing.T) {
 	w := steptest.New(t)
 	w.Write(kubeletCert, 0o600, "")
-	n := apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: 1}
+	n := apistep.NodeReady{As: kube.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: 1}
 	w.API.Put(nodePath, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"no CNI"}]}}`)
 	if _, err := n.Done(t.Context(), w.Host); err == nil || err.Error() != "KubeletNotReady: no CNI" {
 		t.Errorf("got %v", err)

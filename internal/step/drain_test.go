@@ -15,7 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
@@ -294,7 +294,7 @@ type restartingAPI struct {
 	answers []error
 }
 
-func (r *restartingAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (r *restartingAPI) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	if len(r.answers) == 0 {
 		return r.API.Call(ctx, as, c)
 	}
@@ -306,12 +306,12 @@ func (r *restartingAPI) Call(ctx context.Context, as host.Credentials, c host.Ca
 func TestDrainDuringAPIRestart(t *testing.T) {
 	bubble(t, func(t *testing.T, w world) {
 		addPod(w, "shop/cart-1")
-		w.Host.API = &restartingAPI{w.API, []error{errSilent, &host.StatusError{Code: http.StatusServiceUnavailable, Message: "starting"}}}
+		w.Host.API = &restartingAPI{w.API, []error{errSilent, &kube.StatusError{Code: http.StatusServiceUnavailable, Message: "starting"}}}
 		reported, _, err := drained(t, w, drain)
 		if err != nil || len(reported) == 0 || !strings.Contains(reported[0], "no answer") {
 			t.Errorf("reported %q, %v", reported, err)
 		}
-		w.Host.API = &restartingAPI{w.API, []error{&host.StatusError{Code: http.StatusForbidden, Message: "not you"}}}
+		w.Host.API = &restartingAPI{w.API, []error{&kube.StatusError{Code: http.StatusForbidden, Message: "not you"}}}
 		if _, took, err := drained(t, w, drain); err == nil || took != 0 {
 			t.Errorf("forbidden: %v after %s", err, took)
 		}

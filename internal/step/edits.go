@@ -127,11 +127,11 @@ var conflicting = regexp.MustCompile(`conflicts? with "([^"]+)"`)
 
 // Edits finds the clients from which the step would take fields. No copy of a Secret is kept.
 func (o Object) Edits(ctx context.Context, h *host.Host) []Edit {
-	have, err := host.Reader(ctx, h.API, o.As)(o.URL(""))
+	have, err := kube.Reader(ctx, h.API, o.As)(o.URL(""))
 	if err != nil {
 		return nil
 	}
-	if _, err = o.patch(ctx, h, "&dryRun=All"); !host.IsConflict(err) {
+	if _, err = o.patch(ctx, h, "&dryRun=All"); !kube.IsConflict(err) {
 		return nil
 	}
 	var others []string

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
@@ -111,14 +111,14 @@ type conflicts struct {
 	change, refuse int // how many times more
 }
 
-func (c *conflicts) Call(ctx context.Context, as host.Credentials, call host.Call) ([]byte, error) {
+func (c *conflicts) Call(ctx context.Context, as kube.Credentials, call kube.Call) ([]byte, error) {
 	if call.Method == http.MethodPut && c.change > 0 {
 		c.change--
 		c.Set(secretA, "bmV3", "data", "x")
 	}
 	if call.Method == http.MethodPut && c.refuse > 0 {
 		c.refuse--
-		return nil, &host.StatusError{Code: http.StatusForbidden, Message: "refused by a webhook"}
+		return nil, &kube.StatusError{Code: http.StatusForbidden, Message: "refused by a webhook"}
 	}
 	return c.API.Call(ctx, as, call)
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -95,7 +95,7 @@ func TestLeavingDuringAPIRestart(t *testing.T) {
 	} {
 		bubble(t, func(t *testing.T, w world) {
 			addNode(w, "")
-			w.Host.API = &restartingAPI{w.API, []error{&host.StatusError{Code: http.StatusServiceUnavailable, Message: "starting"}}}
+			w.Host.API = &restartingAPI{w.API, []error{&kube.StatusError{Code: http.StatusServiceUnavailable, Message: "starting"}}}
 			if err := s.DoReporting(t.Context(), w.Host, func(string) {}); err != nil {
 				t.Errorf("%s: %v", s, err)
 			}

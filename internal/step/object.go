@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 )
 
@@ -28,7 +29,7 @@ const FieldManager = "muster"
 // Object applies an API object with server-side apply. Path is that of its collection,
 // such as /api/v1/namespaces/kube-system/services.
 type Object struct {
-	As   host.Credentials `json:"As"`
+	As   kube.Credentials `json:"As"`
 	Path string           `json:"Path"`
 	Name string           `json:"Name"`
 	// YAML is one document. It may refer to CAs whose certificates this host has; see
@@ -62,7 +63,7 @@ func (o Object) Changes(ctx context.Context, h *host.Host) ([]Change, error) {
 		c.Name += " (" + o.Manager + ")"
 	}
 	before, after, err := o.dryRun(ctx, h)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		c.back = NoObject{As: o.As, Path: o.Path, Name: o.Name}
 		return []Change{c}, nil
 	}
@@ -103,15 +104,15 @@ func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 		}
 	}
 	for range ObjectTries {
-		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.URL("")})
-		if host.IsNotFound(err) {
+		have, err := h.API.Call(ctx, o.As, kube.Call{Method: http.MethodGet, Path: o.URL("")})
+		if kube.IsNotFound(err) {
 			return false, nil
 		}
 		if err != nil {
 			return false, err
 		}
 		want, err := o.Apply(ctx, h, "&dryRun=All")
-		if host.IsWebhookDown(err) && o.isPartOf(h, have) {
+		if kube.IsWebhookDown(err) && o.isPartOf(h, have) {
 			return true, nil
 		}
 		if err != nil {
@@ -137,7 +138,7 @@ const ObjectTries = 10
 // version returns the object's resourceVersion, or "" if it has none.
 func version(object []byte) string {
 	var o struct {
-		Metadata struct{ ResourceVersion string }
+		Metadata kube.Meta
 	}
 	if err := json.Unmarshal(object, &o); err != nil {
 		return ""
@@ -170,7 +171,7 @@ func (o Object) patch(ctx context.Context, h *host.Host, query string) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	return h.API.Call(ctx, o.As, host.Call{
+	return h.API.Call(ctx, o.As, kube.Call{
 		Method:      http.MethodPatch,
 		Path:        o.URL("?fieldManager=" + cmp.Or(o.Manager, FieldManager) + query),
 		ContentType: "application/apply-patch+yaml",
@@ -181,7 +182,7 @@ func (o Object) patch(ctx context.Context, h *host.Host, query string) ([]byte, 
 // NoObject deletes an API object, such as one that an earlier version of muster has
 // created.
 type NoObject struct {
-	As   host.Credentials `json:"As"`
+	As   kube.Credentials `json:"As"`
 	Path string           `json:"Path"`
 	Name string           `json:"Name"` // as of Object
 	// Reason is set if an administrator must delete the object: Do then returns it as an
@@ -199,7 +200,7 @@ func (o NoObject) Touches() []Touch { return nil }
 // Done reports whether the API server does not have the object.
 func (o NoObject) Done(ctx context.Context, h *host.Host) (bool, error) {
 	_, err := o.call(ctx, h, http.MethodGet)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return true, nil
 	}
 	return false, err
@@ -211,14 +212,14 @@ func (o NoObject) Do(ctx context.Context, h *host.Host) error {
 		return errors.New(o.Reason)
 	}
 	_, err := o.call(ctx, h, http.MethodDelete)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return nil
 	}
 	return err
 }
 
 func (o NoObject) call(ctx context.Context, h *host.Host, method string) ([]byte, error) {
-	return h.API.Call(ctx, o.As, host.Call{Method: method, Path: o.Path + "/" + url.PathEscape(o.Name)})
+	return h.API.Call(ctx, o.As, kube.Call{Method: method, Path: o.Path + "/" + url.PathEscape(o.Name)})
 }
 
 // sameObject compares two JSON objects, except for the fields that every write changes.
@@ -251,8 +252,8 @@ func withoutHistory(object []byte) (map[string]json.RawMessage, error) {
 }
 
 // GetObject reads an object of the API.
-func GetObject(ctx context.Context, h *host.Host, as host.Credentials, path string, into any) error {
-	body, err := h.API.Call(ctx, as, host.Call{Method: http.MethodGet, Path: path})
+func GetObject(ctx context.Context, h *host.Host, as kube.Credentials, path string, into any) error {
+	body, err := h.API.Call(ctx, as, kube.Call{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
@@ -20,7 +19,7 @@ type busyAPI struct {
 	writes int
 }
 
-func (b *busyAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (b *busyAPI) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	answer, err := b.API.Call(ctx, as, c)
 	if c.Method == http.MethodGet && b.writes > 0 {
 		b.writes--

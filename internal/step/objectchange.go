@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/mask"
 )
 
@@ -24,7 +25,7 @@ type Fields = map[string]any
 // dryRun returns the object, and what Do would make of the same version of it.
 func (o Object) dryRun(ctx context.Context, h *host.Host) (before, after Fields, err error) {
 	for range ObjectTries {
-		have, err := h.API.Call(ctx, o.As, host.Call{Method: http.MethodGet, Path: o.URL("")})
+		have, err := h.API.Call(ctx, o.As, kube.Call{Method: http.MethodGet, Path: o.URL("")})
 		if err != nil {
 			return nil, nil, err
 		}

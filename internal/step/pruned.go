@@ -20,7 +20,7 @@ const PrunedLabel = "muster/pruned"
 
 // Pruned deletes the objects of a collection that have PrunedLabel and are no longer wanted.
 type Pruned struct {
-	As     host.Credentials
+	As     kube.Credentials
 	Path   string
 	Wanted []string `json:",omitempty"` // names
 }
@@ -34,14 +34,11 @@ func (Pruned) Touches() []Touch { return nil }
 
 // Labelled is an object in a list.
 type Labelled struct {
-	Metadata struct {
-		Name   string
-		Labels map[string]string
-	}
+	Metadata kube.Meta
 }
 
 func (p Pruned) unwanted(ctx context.Context, h *host.Host) (all []NoObject, err error) {
-	err = kube.Each(host.Reader(ctx, h.API, p.As), p.Path+"?labelSelector="+url.QueryEscape(PrunedLabel), func(o Labelled) {
+	err = kube.Each(kube.Reader(ctx, h.API, p.As), p.Path+"?labelSelector="+url.QueryEscape(PrunedLabel), func(o Labelled) {
 		if o.Metadata.Labels[PrunedLabel] == "true" && !slices.Contains(p.Wanted, o.Metadata.Name) {
 			all = append(all, NoObject{As: p.As, Path: p.Path, Name: o.Metadata.Name})
 		}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -103,7 +103,7 @@ func addonSamples() []sample {
 }
 
 func noWebhook(w world) {
-	w.API.Webhook = &host.StatusError{Code: http.StatusInternalServerError, Message: "failed calling webhook"}
+	w.API.Webhook = &kube.StatusError{Code: http.StatusInternalServerError, Message: "failed calling webhook"}
 }
 
 func tlsSecretSample() sample {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -24,7 +24,7 @@ const (
 	daemonSetPath = "/apis/apps/v1/namespaces/metallb-system/daemonsets/speaker"
 )
 
-var admin = host.Credentials{Server: "https://127.0.0.1:6443", CA: pkiDir + "/ca.crt", Cert: pkiDir + "/admin.crt", Key: pkiDir + "/admin.key"}
+var admin = kube.Credentials{Server: "https://127.0.0.1:6443", CA: pkiDir + "/ca.crt", Cert: pkiDir + "/admin.crt", Key: pkiDir + "/admin.key"}
 
 func silentAPI(w world) { w.API.Fail = errSilent }
 
@@ -71,7 +71,7 @@ func apiSamples() []sample {
 			kind: "node-ready",
 			make: func(w world) step.Step {
 				w.API.Put(nodePath, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"no CNI"}]}}`)
-				return apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: time.Minute}
+				return apistep.NodeReady{As: kube.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.Write(kubeletCert, 0o600, "")
@@ -88,7 +88,7 @@ func apiSamples() []sample {
 			make: func(w world) step.Step {
 				w.Write(kubeletCert, 0o600, "")
 				w.API.Put(nodePath, `{"spec":{}}`)
-				return apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Timeout: time.Minute}
+				return apistep.NodeReady{As: kube.Credentials{Cert: kubeletCert}, Node: "w-1", Timeout: time.Minute}
 			},
 			fulfil:  func(w world) { w.API.Put(nodePath, `{"spec":{"podCIDR":"10.244.1.0/24"}}`) },
 			silence: func(w world) { w.Remove(kubeletCert) },

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/manifeststep"
@@ -191,7 +191,7 @@ func TestObjectsOfOthersAreRefused(t *testing.T) {
 	must(w, step.Object{As: admin, Path: configMaps, Name: "former", YAML: "kind: ConfigMap"}.Do(t.Context(), w.Host))
 	s := manifeststep.AddonObjects{As: admin, Addon: "cert-manager", Objects: []string{namespace, kind, configMaps + "/former", configMaps + "/new", configMaps + "/helm"}}
 	refuses(t, w, s, "create: customresourcedefinitions/issuers.cert-manager.io, configmaps/helm -n kube-system: disable")
-	_, err := w.API.Call(t.Context(), admin, host.Call{Method: http.MethodDelete, Path: configMaps + "/helm"})
+	_, err := w.API.Call(t.Context(), admin, kube.Call{Method: http.MethodDelete, Path: configMaps + "/helm"})
 	must(w, err)
 	w.API.Add(kind, `metadata: {annotations: {muster-project.github.io/handed-over: "true"}}`)
 	refuses(t, w, s, "")

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/etcdstep"
@@ -197,7 +197,7 @@ func TestNodeReadyInThisBoot(t *testing.T) {
 	w := steptest.New(t)
 	addBoot(w)
 	w.Write(kubeletCert, 0o600, "")
-	s := apistep.NodeReady{As: host.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", ThisBoot: true, Timeout: time.Minute}
+	s := apistep.NodeReady{As: kube.Credentials{Cert: kubeletCert}, Node: "w-1", Condition: "Ready", ThisBoot: true, Timeout: time.Minute}
 	for id, want := range map[string]bool{"0": false, "1": true} {
 		w.API.Put(nodePath, fmt.Sprintf(`{"status":{"conditions":[{"type":"Ready","status":"True"}],"nodeInfo":{"bootID":%q}}}`, id))
 		if got, err := s.Done(t.Context(), w.Host); got != want || (err == nil) != want {

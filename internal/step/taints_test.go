@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
@@ -27,7 +27,7 @@ func taintsSample() sample {
 				`"[{\"key\":\"old\",\"effect\":\"NoSchedule\"}]"}},"spec":{"taints":[{"key":"old","effect":"NoSchedule"},` +
 				`{"key":"node.kubernetes.io/not-ready","effect":"NoExecute","timeAdded":"2026-11-20T12:00:00Z"}]}}`
 			if w.API.Object(nodePath) == nil {
-				_, err := w.Host.API.Call(context.Background(), host.Credentials{}, host.Call{
+				_, err := w.Host.API.Call(context.Background(), kube.Credentials{}, kube.Call{
 					Method: http.MethodPost, Path: "/api/v1/nodes", ContentType: "application/json", Body: []byte(node),
 				})
 				if err != nil {

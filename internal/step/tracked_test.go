@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/hoststep"
@@ -49,7 +48,7 @@ func withHelm(w world, manifest string) manifeststep.Chart {
 		}
 		return manifest, nil
 	}
-	return manifeststep.Chart{As: host.Credentials{Server: "https://127.0.0.1:6443", CA: "/ca.crt"}, Namespace: "default", Name: "web", Archive: []byte("chart")}
+	return manifeststep.Chart{As: kube.Credentials{Server: "https://127.0.0.1:6443", CA: "/ca.crt"}, Namespace: "default", Name: "web", Archive: []byte("chart")}
 }
 
 func manifestSamples() []sample {
@@ -66,10 +65,10 @@ func manifestSamples() []sample {
 		{
 			kind: "manifests-accepted", silence: silent,
 			make: func(w world) step.Step {
-				w.API.Webhook = &host.StatusError{Code: http.StatusUnprocessableEntity}
+				w.API.Webhook = &kube.StatusError{Code: http.StatusUnprocessableEntity}
 				return manifeststep.ManifestsAccepted{Objects: []manifeststep.Manifest{listed(w, "v1", "Service", "web")}}
 			},
-			resolve: func(w world) { w.API.Webhook = &host.StatusError{Code: http.StatusNotFound} }, // its namespace
+			resolve: func(w world) { w.API.Webhook = &kube.StatusError{Code: http.StatusNotFound} }, // its namespace
 		},
 		{
 			kind: "current-name-servers", silence: loop(templates.KubeletConfigPath),

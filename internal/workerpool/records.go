@@ -154,19 +154,9 @@ func (r Record) Where(is func(Member) bool) []Member {
 // In returns the members in a phase.
 func (r Record) In(p Phase) []Member { return r.Where(func(m Member) bool { return m.Phase == p }) }
 
-type configMap struct {
-	APIVersion string `json:"apiVersion"`
-	Kind       string `json:"kind"`
-	Metadata   struct {
-		Name            string `json:"name"`
-		ResourceVersion string `json:"resourceVersion,omitempty"`
-	} `json:"metadata"`
-	Data map[string]string `json:"data"`
-}
-
 // Decode reads the ConfigMap, in JSON. It returns an error for a record that muster cannot have written.
 func Decode(text []byte) (Records, error) {
-	var object configMap
+	var object kube.ConfigMap
 	if err := json.Unmarshal(text, &object); err != nil {
 		return Records{}, fmt.Errorf("decode ConfigMap %s: %w", ConfigMap, err)
 	}
@@ -199,7 +189,7 @@ func Decode(text []byte) (Records, error) {
 
 // Encode returns the ConfigMap, in JSON.
 func (all Records) Encode() ([]byte, error) {
-	object := configMap{APIVersion: "v1", Kind: "ConfigMap", Data: map[string]string{FormatKey: Format}}
+	object := kube.ConfigMap{Data: map[string]string{FormatKey: Format}}
 	object.Metadata.Name, object.Metadata.ResourceVersion = ConfigMap, all.Version
 	if all.Paused != "" {
 		object.Data[PausedKey] = all.Paused
@@ -217,5 +207,5 @@ func (all Records) Encode() ([]byte, error) {
 		object.Data[poolPrefix+name] = string(text)
 		object.Data[SizePrefix+name] = strconv.Itoa(r.Size)
 	}
-	return json.Marshal(object)
+	return object.JSON(), nil
 }

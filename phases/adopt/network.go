@@ -106,7 +106,7 @@ func serviceProxy(s subject) []string {
 
 func dnsAddress(s subject) []string {
 	for _, service := range s.objects.Services {
-		if service.Metadata != (metadata{"kube-system", "kube-dns"}) {
+		if service.Metadata.String() != "kube-system/kube-dns" {
 			continue
 		}
 		if want, err := s.c.ServiceIP(phases.DNSIndex); err == nil && want[0].String() != service.Spec.ClusterIP {

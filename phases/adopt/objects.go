@@ -10,7 +10,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/adoptstep"
 )
@@ -27,18 +26,15 @@ type Objects struct {
 
 // Node is the part of a Node that the checks read.
 type Node struct {
-	Metadata struct {
-		Name        string
-		Annotations map[string]string
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		Taints   []struct{ Key string }
 		PodCIDRs []netip.Prefix
 	}
 	Status struct {
 		Addresses   []struct{ Type, Address string }
 		Allocatable Resources
-		Conditions  []diagnose.NodeCondition
+		Conditions  kube.Conditions
 		NodeInfo    struct{ KubeletVersion, ContainerRuntimeVersion string }
 	}
 }
@@ -60,14 +56,12 @@ type Pod struct {
 
 // Service is the part of a Service that the checks read.
 type Service struct {
-	Metadata metadata
+	Metadata kube.Meta
 	Spec     struct {
 		ClusterIP   string
 		ExternalIPs []string
 	}
 }
-
-type metadata struct{ Namespace, Name string }
 
 // Names of ConfigMaps.
 const (
@@ -85,11 +79,11 @@ func Read(get func(path string) ([]byte, error)) (*Objects, error) {
 		list(get, kube.Nodes, "", &o.Nodes), list(get, kube.Services, "", &o.Services), list(get, kube.DaemonSets, "", &sets),
 		list(get, kube.Pods, kube.Unfinished, &o.Pods),
 	)
-	configs := []metadata{{"kube-system", kubeadmConfig}, {"kube-system", proxyConfig}, {"kube-system", dnsConfig}}
+	configs := []kube.Meta{{Namespace: kube.System, Name: kubeadmConfig}, {Namespace: kube.System, Name: proxyConfig}, {Namespace: kube.System, Name: dnsConfig}}
 	for _, set := range sets {
 		o.DaemonSets = append(o.DaemonSets, set.Metadata)
 		if slices.Contains(flannelSets(), set.Metadata) {
-			configs = append(configs, metadata{set.Metadata.Namespace, flannelConfig})
+			configs = append(configs, kube.Meta{Namespace: set.Metadata.Namespace, Name: flannelConfig})
 		}
 	}
 	for _, m := range configs {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -85,7 +85,7 @@ func eachStep(p plan.Plan, test func(plan.ID, step.Step, history)) {
 
 // uses are the files of a host that a step reads, and the users it names.
 func uses(s step.Step) (files, users []string) {
-	as := func(c host.Credentials) []string { return []string{c.CA, c.Cert, c.Key} }
+	as := func(c kube.Credentials) []string { return []string{c.CA, c.Cert, c.Key} }
 	switch s := s.(type) {
 	case step.Unit:
 		files = append([]string{templates.UnitDir + "/" + s.Name}, s.Inputs...)

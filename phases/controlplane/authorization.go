@@ -85,7 +85,7 @@ func writeShards(c phases.Cluster, shards map[string]map[string]string) step.Lis
 		}
 	}
 	// The first ConfigMap shows that any machine has left.
-	const empty = `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "` + addons.RevocationsName + `"}}`
+	empty := string(kube.ConfigMap{Metadata: kube.Meta{Name: addons.RevocationsName}}.JSON())
 	steps := step.List{step.Object{As: c.AsAdmin(), Path: configMaps, Name: addons.RevocationsName, YAML: empty}}
 	for _, name := range slices.Sorted(maps.Keys(shards)) {
 		steps = append(steps, apistep.Entries{

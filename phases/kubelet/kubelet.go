@@ -9,11 +9,7 @@
 package kubelet
 
 import (
-	"fmt"
-	"strings"
 	"time"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/kube"
@@ -69,14 +65,8 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	announce, err := announce(c, h)
-	if err != nil {
-		return nil, err
-	}
-	label, err := label(c, h)
-	if err != nil {
-		return nil, err
-	}
+	announce := announce(c, h)
+	label := label(c, h)
 	cp := c.ControlPlane().Name
 	install := plan.Task{Host: h.Name, Phase: p.Name(), Part: "install", Kind: plan.Upload, Steps: stage, Needs: []plan.ID{preflight.Task(h.Name)}}
 	if h.Has(inventory.ControlPlane) {
@@ -165,38 +155,17 @@ func keepTaints(c phases.Cluster, h inventory.Host) apistep.Taints {
 	return apistep.Taints{As: c.AsAdmin(), Node: h.Name, Taints: all}
 }
 
-// object is what the two objects of this phase have; encoded it is a patch for
-// a server-side apply that owns just these fields.
-type object struct {
-	APIVersion string            `json:"apiVersion"`
-	Kind       string            `json:"kind"`
-	Metadata   metadata          `json:"metadata"`
-	Data       map[string]string `json:"data,omitempty"`
-}
-
-type metadata struct {
-	Name      string            `json:"name"`
-	Namespace string            `json:"namespace,omitempty"`
-	Labels    map[string]string `json:"labels,omitempty"`
-}
-
 // announce writes down which names and addresses the host may have in its serving
 // certificate, beside the name of its node. Each host's entry has a field manager of its own, so that
 // joining one does not touch the others'.
-func announce(c phases.Cluster, h inventory.Host) (step.Object, error) {
-	doc, err := yaml.Marshal(object{
-		APIVersion: "v1", Kind: "ConfigMap", Metadata: metadata{Name: hostsMap, Namespace: "kube-system"},
-		Data: map[string]string{h.Name: entry(h)},
-	})
-	return step.Object{
-		As: c.AsAdmin(), Path: configMaps, Name: hostsMap,
-		YAML: string(doc), Manager: step.FieldManager + "-" + h.Name,
-	}, err
+func announce(c phases.Cluster, h inventory.Host) step.Object {
+	doc := kube.ConfigMap{Metadata: kube.Meta{Name: hostsMap, Namespace: kube.System}, Data: map[string]string{h.Name: entry(h)}}.JSON()
+	return step.Object{As: c.AsAdmin(), Path: configMaps, Name: hostsMap, YAML: string(doc), Manager: step.FieldManager + "-" + h.Name}
 }
 
 // label gives the node its labels, those included that its kubelet may not
 // give itself (the NodeRestriction plugin forbids node-role.kubernetes.io).
-func label(c phases.Cluster, h inventory.Host) (step.Object, error) {
+func label(c phases.Cluster, h inventory.Host) step.Object {
 	labels := h.NodeLabels()
 	for name := range c.Settings.SetupOf(h).Containerd.Runtimes {
 		labels[inventory.RuntimeLabel(name)] = "true"
@@ -204,9 +173,5 @@ func label(c phases.Cluster, h inventory.Host) (step.Object, error) {
 	if c.Size().HoldsEvictions && !h.Has(inventory.Worker) {
 		labels[inventory.UncountedLabel] = ""
 	}
-	doc, err := yaml.Marshal(object{APIVersion: "v1", Kind: "Node", Metadata: metadata{Name: h.Name, Labels: labels}})
-	if err != nil {
-		return step.Object{}, fmt.Errorf("labels of %s: %w", h.Name, err)
-	}
-	return step.Object{As: c.AsAdmin(), Path: kube.Nodes, Name: h.Name, YAML: strings.TrimSpace(string(doc))}, nil
+	return step.Object{As: c.AsAdmin(), Path: kube.Nodes, Name: h.Name, YAML: string(kube.OnlyMeta("Node", kube.Meta{Name: h.Name, Labels: labels}))}
 }

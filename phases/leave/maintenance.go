@@ -5,7 +5,7 @@ package leave
 import (
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/etcdstep"
@@ -58,7 +58,7 @@ func TakeOutOfService(c phases.Cluster, h inventory.Host) []plan.Task {
 }
 
 // outOfService are the steps for a machine that is off.
-func outOfService(as host.Credentials, node string) step.List {
+func outOfService(as kube.Credentials, node string) step.List {
 	return step.List{
 		apistep.OutOfService{As: as, Node: node, On: true, Timeout: nodeTimeout},
 		apistep.VolumesDetached{As: as, Node: node, Timeout: nodeTimeout},

@@ -47,7 +47,7 @@ func TestLoadedFileIsInTheMetrics(t *testing.T) {
 	metrics.RegisterMetrics()
 	metrics.RecordEncryptionConfigLastConfigInfo("kube-apiserver-1", hash)
 	r := httptest.NewRequest(http.MethodGet, "/metrics", nil)
-	r.Header.Set("Accept", "application/json") // as host.API
+	r.Header.Set("Accept", "application/json") // as kube.API
 	w := httptest.NewRecorder()
 	legacyregistry.Handler().ServeHTTP(w, r)
 	if got := encryption.Loaded(w.Body.Bytes()); got != hash {

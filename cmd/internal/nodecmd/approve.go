@@ -11,12 +11,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/agent/host/local"
-
 	"github.com/muster-project/muster/internal/agent"
+	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/daemon/approver"
 	"github.com/muster-project/muster/internal/daemon/contact"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
 )
 
@@ -33,7 +32,7 @@ func approve(ctx context.Context, args []string, _ io.Reader, out io.Writer) err
 	logger := log.New(out, "", 0)
 	a := approver.Approver{
 		API:   &local.API{Path: func(p string) string { return p }},
-		As:    host.Credentials{Server: *server, CA: filepath.Join(agent.PKIDir, "ca.crt"), Cert: *cert, Key: *key},
+		As:    kube.Credentials{Server: *server, CA: filepath.Join(agent.PKIDir, "ca.crt"), Cert: *cert, Key: *key},
 		Logf:  logger.Printf,
 		Retry: time.Second,
 	}

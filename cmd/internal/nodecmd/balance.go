@@ -8,9 +8,9 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/daemon/balancer"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -27,7 +27,7 @@ func balance(ctx context.Context, args []string, _ io.Reader, out io.Writer) err
 	b := balancer.Balancer{
 		ConfigPath: *config, MemoryPath: *memory, StatusPath: *status,
 		API: &local.API{Path: func(p string) string { return p }},
-		As:  host.Credentials{CA: ca, Cert: cert, Key: key},
+		As:  kube.Credentials{CA: ca, Cert: cert, Key: key},
 		Log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: withoutTime})),
 	}
 	return b.Run(ctx)

@@ -13,9 +13,9 @@ import (
 	"path/filepath"
 
 	"github.com/muster-project/muster/internal/agent"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/daemon/underlay"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
@@ -56,8 +56,8 @@ func cni(_ context.Context, args []string, _ io.Reader, _ io.Writer) error {
 	return underlay.Uplink(config).ReleaseAll()
 }
 
-func credentials(server, name string) host.Credentials {
-	return host.Credentials{
+func credentials(server, name string) kube.Credentials {
+	return kube.Credentials{
 		Server: server, CA: filepath.Join(agent.PKIDir, "ca.crt"), Cert: filepath.Join(agent.PKIDir, name+".crt"), Key: filepath.Join(agent.PKIDir, name+".key"),
 	}
 }

@@ -25,8 +25,8 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/workerpool"
@@ -130,7 +130,7 @@ func (s *service) read(ctx context.Context) (workerpool.Records, error) {
 	ctx, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
 	records, err := s.store.Read(ctx)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		text, _ := os.ReadFile(workerpool.CopyPath) // a new cluster has none
 		if saved, invalid := workerpool.Decode(text); invalid == nil {
 			saved.Paused = "their records were deleted, and were restored from the copy on " + s.installer.Self

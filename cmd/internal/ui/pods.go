@@ -36,7 +36,7 @@ func podsPage(r *request) {
 				restarts += c.RestartCount
 			}
 			rows = append(rows, []cell{
-				linked(m.Name, r.to("pod", "namespace", m.Namespace, "name", m.Name)), r.namespaceLink(m), podState(p), text(restarts),
+				linked(m.Name, r.to("pod", "namespace", m.Namespace, "name", m.Name)), r.namespaceLink(m.Meta), podState(p), text(restarts),
 				r.hostLink(p.Spec.NodeName), text(p.Status.PodIP), text(ago(m.CreationTimestamp, s.at)),
 			})
 		}
@@ -46,7 +46,7 @@ func podsPage(r *request) {
 
 func podState(p objects.Pod) cell {
 	switch {
-	case p.Metadata.DeletionTimestamp != nil:
+	case p.Metadata.Deleting():
 		return is(warn, "terminating")
 	case p.Ready():
 		return is(good, "ready")

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/kube"
@@ -21,7 +20,7 @@ import (
 
 // serviceObject has the used fields of a Service.
 type serviceObject struct {
-	Metadata objects.Meta
+	Metadata kube.Meta
 	Spec     struct {
 		Type, ExternalName string
 		ClusterIPs         []string

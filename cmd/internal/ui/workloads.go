@@ -65,13 +65,13 @@ func (r *request) askNamespace() string {
 	return r.query.Get("namespace")
 }
 
-func (r *request) namespaceLink(m objects.Meta) cell {
+func (r *request) namespaceLink(m kube.Meta) cell {
 	return linked(m.Namespace, r.to(r.path, "namespace", m.Namespace))
 }
 
 // workload has the used fields of all kinds of controllers of pods.
 type workload struct {
-	Metadata objects.Meta
+	Metadata kube.Meta
 	Spec     struct {
 		Replicas int
 		Selector struct{ MatchLabels map[string]string }
@@ -83,7 +83,7 @@ type workload struct {
 	}
 	Status struct {
 		ReadyReplicas, NumberReady, DesiredNumberScheduled int
-		Conditions                                         []objects.Condition
+		Conditions                                         kube.Conditions
 	}
 }
 
@@ -92,9 +92,9 @@ func (w workload) daemons() cell  { return share(w.Status.NumberReady, w.Status.
 
 func (w workload) job() cell {
 	switch {
-	case objects.Of(w.Status.Conditions, "Failed").Status == "True":
+	case w.Status.Conditions.Of("Failed").Status == "True":
 		return is(bad, "failed")
-	case objects.Of(w.Status.Conditions, "Complete").Status == "True":
+	case w.Status.Conditions.Of("Complete").Status == "True":
 		return is(good, "complete")
 	case w.Spec.Suspend:
 		return is(warn, "suspended")
@@ -141,7 +141,7 @@ func workloadsPage(r *request) {
 
 // event has the used fields of an Event. Which of its times is set depends on the API by which it was written.
 type event struct {
-	Metadata                 struct{ CreationTimestamp time.Time }
+	Metadata                 kube.Meta
 	InvolvedObject           struct{ Kind, Namespace, Name string }
 	Type, Reason, Message    string
 	Count                    int
@@ -178,7 +178,7 @@ func events(r *request, namespace string, query url.Values) {
 		var rows [][]cell
 		for _, e := range found.items {
 			o, kind := e.InvolvedObject, text(e.Type)
-			object := text(o.Kind + " " + objects.Meta{Namespace: o.Namespace, Name: o.Name}.String())
+			object := text(o.Kind + " " + kube.Meta{Namespace: o.Namespace, Name: o.Name}.String())
 			if o.Kind == "Pod" || o.Kind == "Service" {
 				object.URL = r.to(strings.ToLower(o.Kind), "namespace", o.Namespace, "name", o.Name)
 			}

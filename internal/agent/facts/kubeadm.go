@@ -18,7 +18,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/inventory"
@@ -312,18 +312,18 @@ func (g gatherer) kubeadmEtcd(ctx context.Context, e *KubeadmEtcd) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*factTimeout)
 	defer cancel()
 	client := pki.EtcdHealthClient("")
-	as := host.Credentials{
+	as := kube.Credentials{
 		Server: "https://localhost:2379", CA: templates.PKIDir + "/" + pki.Etcd.CertFile(),
 		Cert: templates.PKIDir + "/" + client.CertFile(), Key: templates.PKIDir + "/" + client.KeyFile(),
 	}
 	var version struct{ EtcdServer string }
 	for _, ask := range []struct {
-		call host.Call
+		call kube.Call
 		into any
 	}{
-		{host.Call{Method: http.MethodGet, Path: "/version"}, &version},
-		{host.Call{Method: http.MethodGet, Path: "/health"}, &struct{}{}},
-		{host.Call{Method: http.MethodPost, Path: "/v3/cluster/member/list", Body: []byte("{}")}, e},
+		{kube.Call{Method: http.MethodGet, Path: "/version"}, &version},
+		{kube.Call{Method: http.MethodGet, Path: "/health"}, &struct{}{}},
+		{kube.Call{Method: http.MethodPost, Path: "/v3/cluster/member/list", Body: []byte("{}")}, e},
 	} {
 		answer, err := g.host.API.Call(ctx, as, ask.call)
 		if err == nil {

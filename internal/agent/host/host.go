@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 )
 
@@ -28,7 +29,7 @@ type Host struct {
 	Units    Units
 	Exec     Exec
 	Upstream Upstream
-	API      API
+	API      kube.API
 	Now      func() time.Time
 	// Lookup returns a user by name; nil means user.Lookup.
 	Lookup func(name string) (*user.User, error)
@@ -53,7 +54,7 @@ func (h *Host) shared() *state {
 }
 
 // WithAPI returns a copy of the host with another API client.
-func (h *Host) WithAPI(api API) *Host {
+func (h *Host) WithAPI(api kube.API) *Host {
 	return &Host{
 		Root: h.Root, Units: h.Units, Exec: h.Exec, Upstream: h.Upstream, API: api, Now: h.Now, Lookup: h.Lookup, Network: h.Network, state: h.shared(),
 	}

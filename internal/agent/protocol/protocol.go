@@ -21,10 +21,10 @@ import (
 
 	"github.com/hashicorp/yamux"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
@@ -125,7 +125,7 @@ type Request struct {
 	StartTimeout time.Duration `json:",omitempty"`
 	// Peer limits OpPod to the pod's network.
 	Peer bool             `json:",omitempty"`
-	As   host.Credentials `json:",omitzero"`
+	As   kube.Credentials `json:",omitzero"`
 
 	Trial  *Trial  `json:",omitempty"`
 	Direct bool    `json:",omitempty"` // muster sends the blob itself

@@ -17,7 +17,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -26,7 +25,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 )
@@ -37,16 +35,10 @@ const Signer = "kubernetes.io/kubelet-serving"
 // HostsPath is where the ConfigMap with each host's address is.
 const HostsPath = kube.SystemConfigMaps + "/" + kube.HostsConfigMap
 
-// API is the part of the API server's API that the approver uses.
-type API interface {
-	host.API
-	Stream(ctx context.Context, as host.Credentials, c host.Call) (io.ReadCloser, error)
-}
-
 // Approver approves valid requests.
 type Approver struct {
-	API  API
-	As   host.Credentials
+	API  kube.StreamAPI
+	As   kube.Credentials
 	Logf func(format string, args ...any)
 	// Retry is the delay before the next attempt after an error, and while a
 	// request is left pending.
@@ -56,7 +48,7 @@ type Approver struct {
 // csr has the checked fields of a CertificateSigningRequest, and the whole object.
 type csr struct {
 	object   json.RawMessage
-	Metadata struct{ Name string }
+	Metadata kube.Meta
 	Spec     struct {
 		SignerName, Username string
 		Groups               []string
@@ -121,7 +113,7 @@ func (r *refusals) keep(list []csr) {
 // round checks the pending requests, and then watches for new ones.
 func (a *Approver) round(ctx context.Context, r *refusals) error {
 	path := kube.Where(kube.SigningRequests, "spec.signerName="+Signer)
-	all, version, err := kube.Snapshot[csr](host.Reader(ctx, a.API, a.As), path)
+	all, version, err := kube.Snapshot[csr](kube.Reader(ctx, a.API, a.As), path)
 	if err != nil {
 		return fmt.Errorf("list requests: %w", err)
 	}
@@ -144,35 +136,16 @@ func (a *Approver) round(ctx context.Context, r *refusals) error {
 	if refused {
 		return errRefused
 	}
-	return a.watch(ctx, path+"&watch=1&timeoutSeconds=300&resourceVersion="+version, r)
-}
-
-// watch checks each new request. It returns nil when the server ends the watch.
-func (a *Approver) watch(ctx context.Context, path string, r *refusals) error {
-	stream, err := a.API.Stream(ctx, a.As, host.Call{Method: http.MethodGet, Path: path})
+	_, err = kube.Watch(ctx, a.API, a.As, path, version, 5*time.Minute, func(event string, c csr) error {
+		if event != "ADDED" {
+			return nil
+		}
+		return a.judge(ctx, c, r, func() (map[string]string, error) { return a.hosts(ctx) })
+	})
 	if err != nil {
 		return fmt.Errorf("watch requests: %w", err)
 	}
-	defer stream.Close()
-	dec := json.NewDecoder(stream)
-	for {
-		var event struct {
-			Type   string
-			Object csr
-		}
-		if err := dec.Decode(&event); err != nil {
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return fmt.Errorf("watch requests: %w", err)
-		}
-		if event.Type != "ADDED" {
-			continue
-		}
-		if err := a.judge(ctx, event.Object, r, func() (map[string]string, error) { return a.hosts(ctx) }); err != nil {
-			return err
-		}
-	}
+	return nil
 }
 
 // judge approves a pending request if it is valid. An error means that the request
@@ -194,7 +167,7 @@ func (a *Approver) judge(ctx context.Context, c csr, r *refusals, known func() (
 		return errRefused
 	}
 	err = a.decide(ctx, c, verdict, message)
-	if host.IsConflict(err) {
+	if kube.IsConflict(err) {
 		return errRefused // another approver or an administrator has changed it first
 	}
 	if err != nil {
@@ -205,7 +178,7 @@ func (a *Approver) judge(ctx context.Context, c csr, r *refusals, known func() (
 }
 
 func (a *Approver) hosts(ctx context.Context) (map[string]string, error) {
-	body, err := a.API.Call(ctx, a.As, host.Call{Method: http.MethodGet, Path: HostsPath})
+	body, err := a.API.Call(ctx, a.As, kube.Call{Method: http.MethodGet, Path: HostsPath})
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +212,7 @@ func (a *Approver) decide(ctx context.Context, c csr, verdict, message string) e
 	if err != nil {
 		return err
 	}
-	_, err = a.API.Call(ctx, a.As, host.Call{
+	_, err = a.API.Call(ctx, a.As, kube.Call{
 		Method: http.MethodPut, Path: kube.SigningRequests + "/" + c.Metadata.Name + "/approval", ContentType: "application/json", Body: update,
 	})
 	return err

@@ -18,9 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/daemon/approver"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 const csrs = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
@@ -96,7 +95,7 @@ func (s *server) has(name, condition string) bool {
 	return len(conditions) == 1 && conditions[0].(map[string]any)["type"] == condition
 }
 
-func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (s *server) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	target, err := url.Parse(c.Path)
@@ -110,7 +109,7 @@ func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 	case c.Method == http.MethodGet && target.Path == approver.HostsPath:
 		s.asked++
 		if s.hosts == nil {
-			return nil, &host.StatusError{Code: 404, Message: "muster-hosts not found"}
+			return nil, &kube.StatusError{Code: 404, Message: "muster-hosts not found"}
 		}
 		return json.Marshal(map[string]any{"data": s.hosts})
 	case c.Method == http.MethodGet && target.Path == csrs:
@@ -121,7 +120,7 @@ func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 		return s.update(strings.TrimSuffix(name, "/approval"), c.Body)
 	}
 	s.t.Errorf("the API does not know %s %s", c.Method, c.Path)
-	return nil, &host.StatusError{Code: 404}
+	return nil, &kube.StatusError{Code: 404}
 }
 
 func (s *server) list(query url.Values) ([]byte, error) {
@@ -146,7 +145,7 @@ func (s *server) update(name string, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	if !reflect.DeepEqual(sent["metadata"], s.objects[name]["metadata"]) {
-		return nil, &host.StatusError{Code: 409, Message: "the object has been modified"}
+		return nil, &kube.StatusError{Code: 409, Message: "the object has been modified"}
 	}
 	have, err := json.Marshal(s.objects[name]["spec"])
 	if err != nil {
@@ -154,13 +153,13 @@ func (s *server) update(name string, body []byte) ([]byte, error) {
 	}
 	spec, err := json.Marshal(sent["spec"])
 	if err != nil || string(spec) != string(have) {
-		return nil, &host.StatusError{Code: 422, Message: "spec is immutable"}
+		return nil, &kube.StatusError{Code: 422, Message: "spec is immutable"}
 	}
 	s.objects[name]["status"] = sent["status"]
 	return body, nil
 }
 
-func (s *server) Stream(ctx context.Context, _ host.Credentials, c host.Call) (io.ReadCloser, error) {
+func (s *server) Stream(ctx context.Context, _ kube.Credentials, c kube.Call) (io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	target, err := url.Parse(c.Path)
@@ -364,7 +363,7 @@ func TestRunLeavesOthersAlone(t *testing.T) {
 
 func TestRunOutlivesTrouble(t *testing.T) {
 	s := newServer(t)
-	s.fail = &host.StatusError{Code: 503, Message: "starting"}
+	s.fail = &kube.StatusError{Code: 503, Message: "starting"}
 	s.submit("one", asks(t, nil))
 	said := start(t, s)
 	eventually(t, "a complaint", func() bool { return said.count("list requests: API server: 503: starting; trying again in 5ms") > 0 })

@@ -35,7 +35,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Balancer relays connections to API servers until its context ends.
@@ -43,8 +43,8 @@ type Balancer struct {
 	ConfigPath string // a templates.Balancer as JSON
 	MemoryPath string // the API's last list of its servers
 	StatusPath string // a Status as JSON
-	API        host.StreamAPI
-	As         host.Credentials // may read the EndpointSlice; Server is ignored
+	API        kube.StreamAPI
+	As         kube.Credentials // may read the EndpointSlice; Server is ignored
 	Log        *slog.Logger
 
 	timing    timing

@@ -21,10 +21,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/proxier/kerneltest"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/testutil/needtest"
 	"github.com/muster-project/muster/templates"
 )
@@ -78,7 +78,7 @@ func (c *cluster) run(inherited []*os.File) *running {
 	b := &balancer.Balancer{
 		ConfigPath: c.path("balancer.json"), MemoryPath: c.path("servers.json"), StatusPath: c.path("status.json"),
 		API: &local.API{Path: func(p string) string { return p }},
-		As:  host.Credentials{CA: c.path("ca.crt"), Cert: c.path("balancer.crt"), Key: c.path("balancer.key")},
+		As:  kube.Credentials{CA: c.path("ca.crt"), Cert: c.path("balancer.crt"), Key: c.path("balancer.key")},
 		Log: slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	b.Hasten()

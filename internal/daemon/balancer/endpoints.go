@@ -15,7 +15,6 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/system/atomicfile"
@@ -64,7 +63,7 @@ func (b *Balancer) followAPI(ctx context.Context) {
 	last := ""
 	for {
 		as.Server = fmt.Sprint("https://", b.self.Load())
-		err := host.Follow(ctx, b.API, as, slicePath, func(all []endpointSlice) {
+		err := kube.Follow(ctx, b.API, as, slicePath, func(all []endpointSlice) {
 			pauses.Reset()
 			for _, slice := range all {
 				b.learn(slice.servers())

@@ -4,9 +4,7 @@ package contact
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log"
 	"net/http"
 	"path"
@@ -14,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/daemon/approver"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
@@ -26,8 +22,8 @@ const interval = 3 * time.Second
 
 // Keeper renews the Lease.
 type Keeper struct {
-	API approver.API
-	As  host.Credentials
+	API kube.StreamAPI
+	As  kube.Credentials
 	Log *log.Logger
 
 	mu    sync.Mutex
@@ -68,15 +64,14 @@ func (k *Keeper) renew(ctx context.Context) error {
 	k.mu.Lock()
 	at, ok := k.state.confirmed(time.Now())
 	k.mu.Unlock()
-	call := host.Call{Method: http.MethodGet, Path: kube.ContactLease}
+	call := kube.Call{Method: http.MethodGet, Path: kube.ContactLease}
 	if ok {
-		const lease = `{"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": %q}, "spec": {"renewTime": %q}}`
-		call = host.Call{
+		call = kube.Call{
 			Method: http.MethodPatch, Path: kube.ContactLease + "?fieldManager=muster-contact&force=true", ContentType: "application/apply-patch+yaml",
-			Body: fmt.Appendf(nil, lease, path.Base(kube.ContactLease), at.UTC().Format("2006-01-02T15:04:05.000000Z")),
+			Body: kube.Lease{Metadata: kube.Meta{Name: path.Base(kube.ContactLease)}}.Renewed(at),
 		}
 	}
-	if _, err := k.API.Call(ctx, k.As, call); err != nil && !host.IsNotFound(err) {
+	if _, err := k.API.Call(ctx, k.As, call); err != nil && !kube.IsNotFound(err) {
 		return err
 	}
 	k.mu.Lock()
@@ -95,7 +90,7 @@ func (k *Keeper) controlPlanes(ctx context.Context) (map[string]bool, error) {
 		Spec     struct{ Taints []templates.Taint }
 	}
 	taint := templates.ControlPlaneTaint() // whose key is also their label
-	nodes, err := kube.List[node](host.Reader(ctx, k.API, k.As), kube.Nodes+"?labelSelector="+taint.Key)
+	nodes, err := kube.List[node](kube.Reader(ctx, k.API, k.As), kube.Nodes+"?labelSelector="+taint.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -118,28 +113,16 @@ func (k *Keeper) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	const query = "?watch=1&timeoutSeconds=30&resourceVersion=0"
-	stream, err := k.API.Stream(ctx, k.As, host.Call{Method: http.MethodGet, Path: kube.In(kube.Leases, "kube-node-lease") + query})
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	for events := json.NewDecoder(stream); events.More(); {
-		var event struct {
-			Type   string
-			Object kube.Any
-		}
-		if err := events.Decode(&event); err != nil {
-			return err
-		}
+	_, err = kube.Watch(ctx, k.API, k.As, kube.In(kube.Leases, "kube-node-lease"), "0", 30*time.Second, func(event string, lease kube.Any) error {
 		k.mu.Lock()
-		switch name := event.Object.Metadata.Name; {
-		case event.Type == "DELETED":
+		defer k.mu.Unlock()
+		switch name := lease.Metadata.Name; {
+		case event == "DELETED":
 			delete(k.state.workers, name)
-		case event.Type == "MODIFIED" && !servers[name]:
+		case event == "MODIFIED" && !servers[name]:
 			k.state.workers[name] = time.Now()
 		}
-		k.mu.Unlock()
-	}
-	return nil
+		return nil
+	})
+	return err
 }

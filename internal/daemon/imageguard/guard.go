@@ -19,12 +19,13 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Guard is the HTTP handler for containerd's requests.
 type Guard struct {
-	API  host.StreamAPI
-	As   host.Credentials
+	API  kube.StreamAPI
+	As   kube.Credentials
 	Host *host.Host // has the copy of the record
 	Log  *log.Logger
 }

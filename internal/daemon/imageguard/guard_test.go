@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/imageguard"
 	"github.com/muster-project/muster/internal/image"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -29,14 +30,14 @@ type api struct {
 
 func configMap(names string) string { return fmt.Sprintf(`{"data": {"names": %q}}`, names) }
 
-func (a api) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (a api) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	if strings.HasSuffix(c.Path, "/registry-images") {
 		return []byte(configMap(a.names)), a.err
 	}
 	return []byte(`{"items": [` + configMap(a.names) + `]}`), a.err
 }
 
-func (a api) Stream(context.Context, host.Credentials, host.Call) (io.ReadCloser, error) {
+func (a api) Stream(context.Context, kube.Credentials, kube.Call) (io.ReadCloser, error) {
 	a.done()
 	return io.NopCloser(strings.NewReader(`{"type": "MODIFIED", "object": ` + configMap(a.later) + `}`)), nil
 }
@@ -96,7 +97,7 @@ func TestCopyDecidesWithoutAPI(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	g := newGuard(t, api{names: "shop/web:1", later: "shop/web:1\nshop/web:2", done: cancel})
 	g.KeepCopy(ctx)
-	for _, err := range []error{errors.New("connection refused"), &host.StatusError{Code: http.StatusNotFound}} {
+	for _, err := range []error{errors.New("connection refused"), &kube.StatusError{Code: http.StatusNotFound}} {
 		g.API = api{err: err}
 		if got := refusal(t, g, "docker.io", "shop/web", "2"); !strings.Contains(got, "shop/web:2 was pushed") {
 			t.Errorf("%v: a pushed image: %q", err, got)
@@ -115,7 +116,7 @@ func TestWithoutCopy(t *testing.T) {
 	for code, refused := range map[int]bool{
 		http.StatusNotFound: false, http.StatusForbidden: false, http.StatusUnauthorized: true, http.StatusServiceUnavailable: true,
 	} {
-		g := newGuard(t, api{err: &host.StatusError{Code: code}})
+		g := newGuard(t, api{err: &kube.StatusError{Code: code}})
 		if got := refusal(t, g, "docker.io", "shop/web", "1"); strings.Contains(got, "cannot check") != refused {
 			t.Errorf("status %d of the API: %q", code, got)
 		}
@@ -130,7 +131,7 @@ func TestDigestsNeedNoRecord(t *testing.T) {
 }
 
 func TestUnreadableCopy(t *testing.T) {
-	g := newGuard(t, api{err: &host.StatusError{Code: http.StatusNotFound}})
+	g := newGuard(t, api{err: &kube.StatusError{Code: http.StatusNotFound}})
 	if err := os.MkdirAll(g.Host.Path(templates.PushedImagesPath), 0o700); err != nil {
 		t.Fatal(err)
 	}

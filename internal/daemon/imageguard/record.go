@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/system/atomicfile"
@@ -35,7 +34,7 @@ const readTimeout = 2 * time.Second
 func (g Guard) pushed(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	current, errAPI := kube.Read[record](host.Reader(ctx, g.API, g.As), kube.SystemConfigMaps+"/"+recordName)
+	current, errAPI := kube.Read[record](kube.Reader(ctx, g.API, g.As), kube.SystemConfigMaps+"/"+recordName)
 	if errAPI == nil {
 		return strings.Fields(current.Data.Names), nil
 	}
@@ -54,7 +53,7 @@ func (g Guard) pushed(ctx context.Context) ([]string, error) {
 // notCreated reports whether the API has no record, or no role to read it. An apply creates both after it has
 // started the guards, and nodes have to pull images in between.
 func notCreated(err error) bool {
-	var status *host.StatusError
+	var status *kube.StatusError
 	return errors.As(err, &status) && (status.Code == http.StatusNotFound || status.Code == http.StatusForbidden)
 }
 
@@ -77,7 +76,7 @@ func (g Guard) KeepCopy(ctx context.Context) {
 	changed := func(_ string, r record) { save(r) }
 	var failing bool
 	for {
-		err := host.Follow(ctx, g.API, g.As, kube.SystemConfigMaps+"?fieldSelector=metadata.name%3D"+recordName, listed, changed)
+		err := kube.Follow(ctx, g.API, g.As, kube.SystemConfigMaps+"?fieldSelector=metadata.name%3D"+recordName, listed, changed)
 		if err != nil && !failing && ctx.Err() == nil {
 			g.Log.Printf("follow the names of pushed images: %v", err)
 		}

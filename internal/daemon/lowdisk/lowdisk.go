@@ -8,8 +8,6 @@ package lowdisk
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
@@ -43,8 +40,8 @@ const (
 type Reporter struct {
 	Node  string
 	Space templates.VolumeSpace
-	API   host.API
-	As    host.Credentials
+	API   kube.API
+	As    kube.Credentials
 	Logf  func(format string, args ...any)
 }
 
@@ -111,23 +108,20 @@ func (r Reporter) kubeletSize(ctx context.Context) (int64, error) {
 	type node struct {
 		Status struct{ Capacity map[string]resource.Quantity }
 	}
-	n, err := kube.Read[node](host.Reader(ctx, r.API, r.As), kube.Object(kube.Nodes, "", r.Node))
+	n, err := kube.Read[node](kube.Reader(ctx, r.API, r.As), kube.Object(kube.Nodes, "", r.Node))
 	size := n.Status.Capacity["ephemeral-storage"]
 	return size.Value(), err
 }
 
 func (r Reporter) annotate(ctx context.Context, low []string) error {
-	value := "null"
+	var value *string
 	if len(low) > 0 {
 		text, err := json.Marshal(report{low, time.Now().UTC()})
 		if err != nil {
 			return err
 		}
-		value = strconv.Quote(string(text))
+		value = new(string(text))
 	}
-	_, err := r.API.Call(ctx, r.As, host.Call{
-		Method: http.MethodPatch, Path: kube.Object(kube.Nodes, "", r.Node), ContentType: "application/merge-patch+json",
-		Body: fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %s}}}`, Annotation, value),
-	})
+	_, err := r.API.Call(ctx, r.As, kube.PatchOf(kube.Object(kube.Nodes, "", r.Node), kube.PatchMeta{Annotations: map[string]*string{Annotation: value}}))
 	return err
 }

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
-
 	"github.com/muster-project/muster/internal/daemon/reconciler"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -250,7 +250,7 @@ func node(name, host, pods, mac string) map[string]any {
 	}
 }
 
-func (c *cluster) Call(_ context.Context, _ host.Credentials, call host.Call) ([]byte, error) {
+func (c *cluster) Call(_ context.Context, _ kube.Credentials, call kube.Call) ([]byte, error) {
 	items := c.nodes
 	if strings.Contains(call.Path, "/ipaddresses") {
 		items = c.addresses
@@ -258,7 +258,7 @@ func (c *cluster) Call(_ context.Context, _ host.Credentials, call host.Call) ([
 	return json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": "7"}, "items": items})
 }
 
-func (c *cluster) Stream(ctx context.Context, _ host.Credentials, call host.Call) (io.ReadCloser, error) {
+func (c *cluster) Stream(ctx context.Context, _ kube.Credentials, call kube.Call) (io.ReadCloser, error) {
 	if !strings.HasSuffix(call.Path, "&resourceVersion=7") {
 		return nil, fmt.Errorf("watch of %s", call.Path)
 	}

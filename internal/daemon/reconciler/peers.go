@@ -11,17 +11,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 )
 
 // node is the part of a Node that flannel's routes come from.
 type node struct {
-	Metadata struct {
-		Name, ResourceVersion string
-		Annotations           map[string]string
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		PodCIDR  string
 		PodCIDRs []string
 	}
@@ -135,8 +131,8 @@ func (p *peers) update(kind string, n node) bool {
 }
 
 // follow lists the nodes and then applies events until the connection breaks.
-func (p *peers) follow(ctx context.Context, api host.StreamAPI, as host.Credentials, changed func()) error {
-	return host.Follow(ctx, api, as, kube.Nodes, func(all []node) {
+func (p *peers) follow(ctx context.Context, api kube.StreamAPI, as kube.Credentials, changed func()) error {
+	return kube.Follow(ctx, api, as, kube.Nodes, func(all []node) {
 		p.replace(all)
 		changed()
 	}, func(event string, n node) {

@@ -22,6 +22,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
 )
@@ -33,8 +34,8 @@ type Reconciler struct {
 	Kernel Kernel
 	// Underlay is used if the configuration has one.
 	Underlay Underlay
-	API      host.StreamAPI
-	As       host.Credentials // may list Nodes
+	API      kube.StreamAPI
+	As       kube.Credentials // may list Nodes
 	// RestartFlannel is called when flannel's own device is missing for too long.
 	RestartFlannel func(context.Context) error
 	Logf           func(format string, args ...any)

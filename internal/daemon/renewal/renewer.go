@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
@@ -40,7 +41,7 @@ type Renewer struct {
 // An error of one certificate does not keep the others from being renewed. The error
 // joins those of all.
 func (r Renewer) Run(ctx context.Context) error {
-	own := r.Host.WithAPI(host.RetryingAPI{API: r.Host.API})
+	own := r.Host.WithAPI(kube.RetryingAPI{API: r.Host.API})
 	own.Upstream = upstream{r.Host, r.Plan.Host, r.Plan.Signers}
 	r.Host = own
 	var errs []error

@@ -26,7 +26,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
@@ -43,8 +42,8 @@ const removal = 3 * time.Second
 // Guard handles shutdowns of the host.
 type Guard struct {
 	Node string
-	API  host.API
-	As   host.Credentials // the kubelet's: it may report its own pods
+	API  kube.API
+	As   kube.Credentials // the kubelet's: it may report its own pods
 	Host Host
 	Logf func(format string, args ...any)
 
@@ -157,7 +156,7 @@ func (g *Guard) closeNode(ctx context.Context) error {
 		return fmt.Errorf("report that the node is not ready: %w", err)
 	}
 	err := poll.Until(ctx, func(ctx context.Context) (bool, error) {
-		node, err := kube.Read[struct{ Spec struct{ Taints []taint } }](host.Reader(ctx, g.API, g.As), path)
+		node, err := kube.Read[struct{ Spec struct{ Taints []taint } }](kube.Reader(ctx, g.API, g.As), path)
 		return slices.Contains(node.Spec.Taints, taint{"node.kubernetes.io/not-ready", "NoSchedule"}), err
 	})
 	if err != nil {
@@ -186,23 +185,16 @@ func (g *Guard) LeaveLate(ctx context.Context) {
 }
 
 type pod struct {
-	Metadata struct {
-		Namespace, Name   string
-		DeletionTimestamp *time.Time
-		OwnerReferences   []struct {
-			Kind       string
-			Controller bool
-		}
-	}
-	Spec   struct{ RestartPolicy string }
-	Status struct {
-		Conditions []struct{ Type, Status string }
+	Metadata kube.Meta
+	Spec     struct{ RestartPolicy string }
+	Status   struct {
+		Conditions kube.Conditions
 	}
 }
 
 // serves reports whether new connections may go to the pod.
 func (p pod) serves() bool {
-	if p.Metadata.DeletionTimestamp != nil {
+	if p.Metadata.Deleting() {
 		return false
 	}
 	for _, c := range p.Status.Conditions {
@@ -232,23 +224,23 @@ func (p pod) path() string {
 
 // withdraw sends the call that change returns for each of the node's pods that serves.
 // It returns how many others were deleted and are still there.
-func (g *Guard) withdraw(ctx context.Context, change func(pod) host.Call) (deleted int, err error) {
+func (g *Guard) withdraw(ctx context.Context, change func(pod) kube.Call) (deleted int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Notice)
 	defer cancel()
-	pods, err := kube.List[pod](host.Reader(ctx, g.API, g.As), kube.PodsOn(g.Node))
+	pods, err := kube.List[pod](kube.Reader(ctx, g.API, g.As), kube.PodsOn(g.Node))
 	if err != nil {
 		return 0, fmt.Errorf("list the node's pods: %w", err)
 	}
 	var errs []error
 	for _, p := range pods {
-		if p.Metadata.DeletionTimestamp != nil {
+		if p.Metadata.Deleting() {
 			deleted++
 		}
 		if !p.serves() {
 			continue
 		}
 		_, err := g.API.Call(ctx, g.As, change(p))
-		var status *host.StatusError
+		var status *kube.StatusError
 		if errors.As(err, &status) && status.Code == http.StatusNotFound {
 			continue
 		}
@@ -258,19 +250,19 @@ func (g *Guard) withdraw(ctx context.Context, change func(pod) host.Call) (delet
 }
 
 // withdrawal deletes a pod that is replaced, and reports another one as not ready.
-func withdrawal(p pod) host.Call {
+func withdrawal(p pod) kube.Call {
 	if p.replaced() {
-		return host.Call{Method: http.MethodDelete, Path: p.path()}
+		return kube.Call{Method: http.MethodDelete, Path: p.path()}
 	}
 	return unready(p)
 }
 
 // unready sets the condition that decides whether a pod is an endpoint of its Services.
-func unready(p pod) host.Call { return notReady(p.path()) }
+func unready(p pod) kube.Call { return notReady(p.path()) }
 
 // notReady reports a pod or a node as not ready.
-func notReady(path string) host.Call {
-	return host.Call{
+func notReady(path string) kube.Call {
+	return kube.Call{
 		Method: http.MethodPatch, Path: path + "/status", ContentType: "application/strategic-merge-patch+json",
 		Body: fmt.Appendf(nil, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"NodeShutdown",`+
 			`"message":"the host shuts down","lastTransitionTime":%q}]}}`, time.Now().UTC().Format(time.RFC3339)),

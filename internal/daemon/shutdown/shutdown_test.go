@@ -18,8 +18,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/shutdown"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // machine is a host with a kubelet that ends its pods after a while, and reports them
@@ -116,7 +116,7 @@ func (m *machine) KubeletDelays() (bool, error) {
 
 func (m *machine) Stopping() (bool, error) { return m.stopping, nil }
 
-func (m *machine) Call(_ context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (m *machine) Call(_ context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if as.Cert != "kubelet" {
@@ -177,7 +177,7 @@ func (m *machine) list() ([]byte, error) {
 }
 
 func guard(t *testing.T, m *machine) *shutdown.Guard {
-	return &shutdown.Guard{Node: "w-1", API: m, As: host.Credentials{Cert: "kubelet"}, Host: m, Logf: t.Logf}
+	return &shutdown.Guard{Node: "w-1", API: m, As: kube.Credentials{Cert: "kubelet"}, Host: m, Logf: t.Logf}
 }
 
 // Pods are out of their Services before the kubelet ends the first of them, and

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/inventory"
@@ -24,8 +23,8 @@ import (
 // at the same time: the API server creates an object, and so an address, only once. Two of them
 // may reserve two addresses for one pod, which uses one, and has both until it ends.
 type Allocator struct {
-	API     host.StreamAPI
-	As      host.Credentials
+	API     kube.StreamAPI
+	As      kube.Credentials
 	Network inventory.Underlay
 	Logf    func(format string, args ...any)
 
@@ -78,7 +77,7 @@ func follow[T interface{ meta() metadata }](ctx context.Context, a *Allocator, c
 	}
 	last := ""
 	for ctx.Err() == nil {
-		err := host.Follow(ctx, a.API, a.As, path, func(all []T) { c.replace(all); notify() }, func(event string, one T) { c.update(event, one); notify() })
+		err := kube.Follow(ctx, a.API, a.As, path, func(all []T) { c.replace(all); notify() }, func(event string, one T) { c.update(event, one); notify() })
 		if err != nil && ctx.Err() == nil && err.Error() != last {
 			last = err.Error()
 			a.Logf("%v; trying again every %s", err, retry)
@@ -183,7 +182,7 @@ func (a *Allocator) review(ctx context.Context, one ipAddress, s state) error {
 // pods may be older than the addresses.
 func (a *Allocator) exists(ctx context.Context, of parent, uid string) (bool, error) {
 	p, err := get[pod](ctx, a, kube.Object(kube.Pods, of.Namespace, of.Name))
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return false, nil
 	}
 	return err == nil && p.Metadata.UID == uid && !p.ended(), err
@@ -239,12 +238,12 @@ func (a *Allocator) assign(ctx context.Context, p pod, f family, s state) error 
 				return a.warn(ctx, p, "NoFixedAddress", "only pods of StatefulSets keep their addresses: the pod that replaces this one gets another one")
 			}
 			return nil
-		} else if !host.IsConflict(err) {
+		} else if !kube.IsConflict(err) {
 			return fmt.Errorf("reserve %s for the pod %s: %w", address, p, err)
 		}
 		// Another allocator may have been faster, for this pod or for another one.
 		other, err := get[ipAddress](ctx, a, kube.IPAddresses+"/"+address.String())
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			return err
 		}
 		if err == nil && other.Metadata.Labels.Pod == p.Metadata.UID {
@@ -254,10 +253,10 @@ func (a *Allocator) assign(ctx context.Context, p pod, f family, s state) error 
 }
 
 // write changes an object, unless another allocator has done so since it was received.
-func (a *Allocator) write(ctx context.Context, request host.Call, format string, args ...any) error {
+func (a *Allocator) write(ctx context.Context, request kube.Call, format string, args ...any) error {
 	_, err := a.API.Call(ctx, a.As, request)
 	switch {
-	case host.IsConflict(err) || host.IsNotFound(err):
+	case kube.IsConflict(err) || kube.IsNotFound(err):
 		return nil
 	case err != nil:
 		return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
@@ -267,7 +266,7 @@ func (a *Allocator) write(ctx context.Context, request host.Call, format string,
 }
 
 func get[T any](ctx context.Context, a *Allocator, path string) (out T, err error) {
-	body, err := a.API.Call(ctx, a.As, host.Call{Method: http.MethodGet, Path: path})
+	body, err := a.API.Call(ctx, a.As, kube.Call{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return out, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -301,10 +300,10 @@ func (a *Allocator) warn(ctx context.Context, p pod, reason, message string) err
 	if err != nil {
 		return err
 	}
-	_, err = a.API.Call(ctx, a.As, host.Call{
+	_, err = a.API.Call(ctx, a.As, kube.Call{
 		Method: http.MethodPost, Path: kube.In(kube.Events, p.Metadata.Namespace), ContentType: "application/json", Body: event,
 	})
-	if err != nil && !host.IsConflict(err) { // another allocator has reported it
+	if err != nil && !kube.IsConflict(err) { // another allocator has reported it
 		return fmt.Errorf("create the Event %s of the pod %s: %w", reason, p, err)
 	}
 	a.Logf("the pod %s: %s", p, message)

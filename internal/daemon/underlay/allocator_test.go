@@ -19,7 +19,6 @@ import (
 
 	k8slabels "k8s.io/apimachinery/pkg/labels"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 )
@@ -36,9 +35,9 @@ type server struct {
 
 func newServer() *server { return &server{pods: map[string]pod{}, addresses: map[string]ipAddress{}} }
 
-func refused(code int) error { return &host.StatusError{Code: code} }
+func refused(code int) error { return &kube.StatusError{Code: code} }
 
-func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (s *server) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version++
@@ -85,7 +84,7 @@ func (s *server) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byt
 }
 
 // selected returns the addresses that a label selector selects, or deletes them.
-func (s *server) selected(c host.Call) ([]byte, error) {
+func (s *server) selected(c kube.Call) ([]byte, error) {
 	request, err := url.Parse(c.Path)
 	if err != nil {
 		return nil, err
@@ -106,7 +105,7 @@ func (s *server) selected(c host.Call) ([]byte, error) {
 	return json.Marshal(list)
 }
 
-func (s *server) Stream(context.Context, host.Credentials, host.Call) (io.ReadCloser, error) {
+func (s *server) Stream(context.Context, kube.Credentials, kube.Call) (io.ReadCloser, error) {
 	return nil, refused(http.StatusNotImplemented)
 }
 
@@ -115,7 +114,7 @@ func (s *server) runs(name, uid, set string, a annotations) {
 	namespace, name, _ := strings.Cut(name, "/")
 	p := pod{Metadata: metadata{Namespace: namespace, Name: name, UID: uid, Annotations: a}}
 	if set != "" {
-		p.Metadata.OwnerReferences = []owner{{Kind: "StatefulSet", UID: set, Controller: true}}
+		p.Metadata.OwnerReferences = []kube.Owner{{Kind: "StatefulSet", UID: set, Controller: true}}
 	}
 	s.pods[p.String()] = p
 }
@@ -270,7 +269,7 @@ func TestSecondAddressIsReleased(t *testing.T) {
 	for _, name := range []string{"192.0.2.1", "192.0.2.2"} {
 		request, err := create(netip.MustParseAddr(name), s.pods["shop/web"].parent(), labels{Manager: manager, Pod: "1"})
 		if err == nil {
-			_, err = s.Call(t.Context(), host.Credentials{}, request)
+			_, err = s.Call(t.Context(), kube.Credentials{}, request)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -8,12 +8,11 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 )
 
 // Assigned returns the addresses that pods have according to the API, by the pods' UIDs.
-func Assigned(ctx context.Context, api host.API, as host.Credentials, uids ...string) (map[string][]netip.Addr, error) {
+func Assigned(ctx context.Context, api kube.API, as kube.Credentials, uids ...string) (map[string][]netip.Addr, error) {
 	found, err := list(ctx, api, as, ofPods(uids...))
 	if err != nil {
 		return nil, err
@@ -30,8 +29,8 @@ func ofPods(uids ...string) string {
 	return "muster-project.github.io/pod in (" + strings.Join(uids, ",") + ")"
 }
 
-func list(ctx context.Context, api host.API, as host.Credentials, selector string) ([]ipAddress, error) {
-	all, err := kube.List[ipAddress](host.Reader(ctx, api, as), selecting(selector))
+func list(ctx context.Context, api kube.API, as kube.Credentials, selector string) ([]ipAddress, error) {
+	all, err := kube.List[ipAddress](kube.Reader(ctx, api, as), selecting(selector))
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of pods: %w", err)
 	}

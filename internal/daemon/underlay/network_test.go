@@ -21,7 +21,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/testutil/netnstest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 // fileAPI returns the content of a file.
 type fileAPI string
 
-func (f fileAPI) Call(context.Context, host.Credentials, host.Call) ([]byte, error) {
+func (f fileAPI) Call(context.Context, kube.Credentials, kube.Call) ([]byte, error) {
 	return os.ReadFile(string(f))
 }
 

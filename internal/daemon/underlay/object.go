@@ -4,14 +4,12 @@ package underlay
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -33,22 +31,16 @@ type labels struct {
 	Set string `json:"muster-project.github.io/stateful-set,omitempty"`
 }
 
-// metadata are the used fields of an object's metadata.
+// metadata is kube.Meta with only some labels and annotations, as the allocator holds all pods of the cluster.
 type metadata struct {
-	Namespace       string      `json:"namespace,omitempty"`
-	Name            string      `json:"name"`
-	UID             string      `json:"uid,omitempty"`
-	ResourceVersion string      `json:"resourceVersion,omitempty"`
-	Created         time.Time   `json:"creationTimestamp,omitzero"`
-	Labels          labels      `json:"labels,omitzero"`
-	Annotations     annotations `json:"annotations,omitzero"`
-	OwnerReferences []owner     `json:"ownerReferences,omitempty"`
-}
-
-type owner struct {
-	Kind       string `json:"kind"`
-	UID        string `json:"uid"`
-	Controller bool   `json:"controller"`
+	Namespace       string       `json:"namespace,omitempty"`
+	Name            string       `json:"name"`
+	UID             string       `json:"uid,omitempty"`
+	ResourceVersion string       `json:"resourceVersion,omitempty"`
+	Created         time.Time    `json:"creationTimestamp,omitzero"`
+	Labels          labels       `json:"labels,omitzero"`
+	Annotations     annotations  `json:"annotations,omitzero"`
+	OwnerReferences []kube.Owner `json:"ownerReferences,omitempty"`
 }
 
 // ipAddress is an IPAddress of networking.k8s.io/v1.
@@ -121,27 +113,22 @@ type object struct{ Metadata metadata }
 func (o object) meta() metadata { return o.Metadata }
 
 // create returns the request that reserves an address for a pod.
-func create(a netip.Addr, of parent, l labels) (host.Call, error) {
+func create(a netip.Addr, of parent, l labels) (kube.Call, error) {
 	object := ipAddress{APIVersion: "networking.k8s.io/v1", Kind: "IPAddress", Metadata: metadata{Name: a.String(), Labels: l}}
 	object.Spec.ParentRef = of
 	body, err := json.Marshal(object)
-	return host.Call{Method: http.MethodPost, Path: kube.IPAddresses, ContentType: "application/json", Body: body}, err
+	return kube.Call{Method: http.MethodPost, Path: kube.IPAddresses, ContentType: "application/json", Body: body}, err
 }
 
 // pass returns the request that gives a kept address to the next pod with the same name. The API
 // server refuses it if the object has changed meanwhile.
-func pass(i ipAddress, p pod) host.Call {
-	return host.Call{
-		Method: http.MethodPatch, Path: kube.IPAddresses + "/" + i.Metadata.Name, ContentType: "application/merge-patch+json",
-		Body: fmt.Appendf(nil, `{"metadata": {"resourceVersion": %q, "labels": {"muster-project.github.io/pod": %q}}}`, i.Metadata.ResourceVersion, p.Metadata.UID),
-	}
+func pass(i ipAddress, p pod) kube.Call {
+	return kube.PatchOf(kube.IPAddresses+"/"+i.Metadata.Name, kube.PatchMeta{
+		ResourceVersion: i.Metadata.ResourceVersion, Labels: map[string]*string{"muster-project.github.io/pod": &p.Metadata.UID},
+	})
 }
 
 // remove returns the request that releases an address, unless the object has changed meanwhile.
-func remove(i ipAddress) host.Call {
-	return host.Call{
-		Method: http.MethodDelete, Path: kube.IPAddresses + "/" + i.Metadata.Name, ContentType: "application/json",
-		Body: fmt.Appendf(nil, `{"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": %q, "resourceVersion": %q}}`,
-			i.Metadata.UID, i.Metadata.ResourceVersion),
-	}
+func remove(i ipAddress) kube.Call {
+	return kube.DeleteUnchanged(kube.IPAddresses+"/"+i.Metadata.Name, i.Metadata.UID, i.Metadata.ResourceVersion)
 }

@@ -17,8 +17,8 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/containernetworking/cni/pkg/version"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/vip"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/templates"
 )
@@ -30,8 +30,8 @@ const assignTimeout = 20 * time.Second
 // replaces the pod's addresses.
 type Plugin struct {
 	Config templates.Underlay
-	API    host.API
-	As     host.Credentials
+	API    kube.API
+	As     kube.Credentials
 }
 
 // Run does what the runtime requests in the environment and on stdin. If that fails, it ends the

@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -21,8 +21,8 @@ const LongestTest = time.Hour
 // Reservations are addresses for test pods, which are not in the API, so that [Allocator] neither
 // assigns nor releases them.
 type Reservations struct {
-	API host.API
-	As  host.Credentials
+	API kube.API
+	As  kube.Credentials
 
 	uids []string
 }
@@ -72,7 +72,7 @@ func (r *Reservations) reserve(ctx context.Context, ranges []inventory.AddressRa
 		}
 		if _, err := r.API.Call(ctx, r.As, request); err == nil {
 			return true, nil
-		} else if !host.IsConflict(err) { // a pod has got it meanwhile
+		} else if !kube.IsConflict(err) { // a pod has got it meanwhile
 			return false, fmt.Errorf("reserve %s for a test pod: %w", address, err)
 		}
 	}
@@ -82,7 +82,7 @@ func (r *Reservations) reserve(ctx context.Context, ranges []inventory.AddressRa
 func (r *Reservations) Release(ctx context.Context) error {
 	var errs []error
 	for _, uid := range r.uids {
-		_, err := r.API.Call(ctx, r.As, host.Call{Method: http.MethodDelete, Path: selecting(ofPods(uid))})
+		_, err := r.API.Call(ctx, r.As, kube.Call{Method: http.MethodDelete, Path: selecting(ofPods(uid))})
 		if err != nil {
 			errs = append(errs, fmt.Errorf("release the addresses of the test pod %s: %w", uid, err))
 		}
@@ -92,7 +92,7 @@ func (r *Reservations) Release(ctx context.Context) error {
 }
 
 func (r *Reservations) release(ctx context.Context, one ipAddress) error {
-	if _, err := r.API.Call(ctx, r.As, remove(one)); err != nil && !host.IsNotFound(err) {
+	if _, err := r.API.Call(ctx, r.As, remove(one)); err != nil && !kube.IsNotFound(err) {
 		return fmt.Errorf("release %s, which an earlier test has left: %w", one.addr(), err)
 	}
 	return nil

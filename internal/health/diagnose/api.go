@@ -15,14 +15,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
 
 // socket checks whether the API server's port accepts connections.
-func (h prober) socket(as host.Credentials) link {
+func (h prober) socket(as kube.Credentials) link {
 	return func(ctx context.Context) *Finding {
 		conn, err := h.Net().Dial(ctx, "tcp", authority(as))
 		if err != nil {
@@ -34,7 +34,7 @@ func (h prober) socket(as host.Credentials) link {
 }
 
 // authority returns a server's address and port.
-func authority(as host.Credentials) string {
+func authority(as kube.Credentials) string {
 	u, err := url.Parse(as.Server)
 	if err != nil {
 		return as.Server
@@ -76,7 +76,7 @@ func Reason(err error) string {
 }
 
 // tls checks whether the server's certificate is valid on this host now.
-func (h prober) tls(as host.Credentials) link {
+func (h prober) tls(as kube.Credentials) link {
 	return func(ctx context.Context) *Finding {
 		ca, err := os.ReadFile(h.Path(as.CA))
 		if err != nil {
@@ -99,9 +99,9 @@ func (h prober) tls(as host.Credentials) link {
 }
 
 // checks lists the failing health checks of the API server.
-func (h prober) checks(as host.Credentials) link {
+func (h prober) checks(as kube.Credentials) link {
 	return func(ctx context.Context) *Finding {
-		_, err := h.API.Call(ctx, as, host.Call{Method: http.MethodGet, Path: "/readyz?verbose"})
+		_, err := h.API.Call(ctx, as, kube.Call{Method: http.MethodGet, Path: "/readyz?verbose"})
 		if err == nil {
 			return nil
 		}
@@ -132,7 +132,7 @@ func (h prober) registers(n apistep.NodeReady) link {
 			return nil
 		}
 		says := fmt.Sprintf("the kubelet runs, but node %s is not registered yet", n.Node)
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			says += ": " + err.Error()
 		}
 		return found(fault.KubeletSilent, says, h.log(ctx, templates.KubeletService)...)

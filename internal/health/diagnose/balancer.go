@@ -13,17 +13,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
 // connection returns the links to an API server that accepts a connection. A program
 // that uses the local API address depends on the balancer, and on the host's own API
 // server only if no other one is ready.
-func (h prober) connection(as host.Credentials) []link {
+func (h prober) connection(as kube.Credentials) []link {
 	own := []link{h.unit(templates.EtcdService), h.unit(templates.APIServerService)}
 	if authority(as) == templates.LocalAPIAddress().String() {
 		own = []link{h.unit(templates.BalancerService), h.servesAny(own)}

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/cri"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
@@ -52,7 +53,7 @@ type dependencies struct {
 
 func (d *dependencies) add(links ...link)            { d.links = append(d.links, links...) }
 func (d *dependencies) Unit(name string)             { d.add(d.h.unit(name)) }
-func (d *dependencies) API(as host.Credentials)      { d.add(d.h.api(as)...) }
+func (d *dependencies) API(as kube.Credentials)      { d.add(d.h.api(as)...) }
 func (d *dependencies) Version(c step.Condition)     { d.add(d.h.version(c)) }
 func (d *dependencies) Node(c apistep.NodeReady)     { d.add(d.h.node(c)...) }
 func (d *dependencies) Workloads(c apistep.Settled)  { d.add(d.h.settled(c)) }
@@ -105,7 +106,7 @@ func Local(ctx context.Context, on *host.Host) *Finding {
 }
 
 // api returns the links to an API server that is ready.
-func (h prober) api(as host.Credentials) []link {
+func (h prober) api(as kube.Credentials) []link {
 	return append(h.connection(as), h.checks(as))
 }
 

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/diagnosetest"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/hoststep"
@@ -75,10 +75,10 @@ func rows() []row {
 			return diagnose.Database(etcd.Member{Alarms: []string{etcd.NoSpace}, DBSize: 8 << 30, DBQuota: 8 << 30})
 		}},
 		{fault: "writes-fail", find: func(*world) *diagnose.Finding {
-			return diagnose.NotCreated("ReplicaSet", &host.StatusError{Code: 500, Message: "etcdserver: request timed out"})
+			return diagnose.NotCreated("ReplicaSet", &kube.StatusError{Code: 500, Message: "etcdserver: request timed out"})
 		}},
 		{fault: "webhook-down", find: func(*world) *diagnose.Finding {
-			return diagnose.NotCreated("pod", &host.StatusError{Code: 500, Message: `failed calling webhook "policy.example.org": service "policy" not found`})
+			return diagnose.NotCreated("pod", &kube.StatusError{Code: 500, Message: `failed calling webhook "policy.example.org": service "policy" not found`})
 		}},
 		{fault: "program-idle", find: func(*world) *diagnose.Finding {
 			return diagnose.Idle("kube-scheduler", errors.New("not within 45s: a new pod gets no status"))
@@ -87,7 +87,7 @@ func rows() []row {
 			return diagnose.OtherMark(errors.New("w-1 belongs to cluster demo, not to prod"))
 		}},
 		{fault: "work-untested", find: func(*world) *diagnose.Finding {
-			return diagnose.TestDenied("kube-scheduler", &host.StatusError{Code: 400, Message: `admission webhook "policy.example.org" denied the request`})
+			return diagnose.TestDenied("kube-scheduler", &kube.StatusError{Code: 400, Message: `admission webhook "policy.example.org" denied the request`})
 		}},
 		{fault: "backup-fails", find: func(*world) *diagnose.Finding {
 			return diagnose.NoBackup("the latest backup is not complete", "copy to nas.example.org: i/o timeout")

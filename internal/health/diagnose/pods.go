@@ -11,16 +11,15 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 )
 
 // podsOf returns the pods of a Deployment.
-func (h prober) podsOf(ctx context.Context, as host.Credentials, namespace, deployment string) ([]objects.Pod, error) {
+func (h prober) podsOf(ctx context.Context, as kube.Credentials, namespace, deployment string) ([]objects.Pod, error) {
 	var pods []objects.Pod
-	err := kube.Each(host.Reader(ctx, h.API, as), kube.In(kube.Pods, namespace), func(p objects.Pod) {
+	err := kube.Each(kube.Reader(ctx, h.API, as), kube.In(kube.Pods, namespace), func(p objects.Pod) {
 		if strings.HasPrefix(p.Metadata.Name, deployment+"-") {
 			pods = append(pods, p)
 		}
@@ -30,7 +29,7 @@ func (h prober) podsOf(ctx context.Context, as host.Credentials, namespace, depl
 
 // pods returns why a Deployment's pods do not run, from the first one with a
 // reason.
-func (h prober) pods(as host.Credentials, namespace, deployment string) link {
+func (h prober) pods(as kube.Credentials, namespace, deployment string) link {
 	return func(ctx context.Context) *Finding {
 		pods, err := h.podsOf(ctx, as, namespace, deployment)
 		if err != nil {
@@ -56,7 +55,7 @@ func (h prober) pods(as host.Credentials, namespace, deployment string) link {
 }
 
 // crashing returns the log of a container that fails repeatedly.
-func (h prober) crashing(ctx context.Context, as host.Credentials, p objects.Pod, c objects.Container) *Finding {
+func (h prober) crashing(ctx context.Context, as kube.Credentials, p objects.Pod, c objects.Container) *Finding {
 	log := h.podLog(ctx, as, p, c)
 	where := fmt.Sprintf("%s on %s", p.Metadata.Name, p.Spec.NodeName)
 	if mentions(log, "plugin/loop") != "" {
@@ -70,12 +69,12 @@ func (h prober) crashing(ctx context.Context, as host.Credentials, p objects.Pod
 
 // podLog reads a container's log from the API, of the previous run if that
 // failed, or from the files on this host.
-func (h prober) podLog(ctx context.Context, as host.Credentials, p objects.Pod, c objects.Container) []string {
+func (h prober) podLog(ctx context.Context, as kube.Credentials, p objects.Pod, c objects.Container) []string {
 	query := url.Values{"container": {c.Name}, "tailLines": {"50"}}
 	if c.State.Terminated == nil {
 		query.Set("previous", "true")
 	}
-	body, err := h.API.Call(ctx, as, host.Call{
+	body, err := h.API.Call(ctx, as, kube.Call{
 		Method: http.MethodGet, Path: kube.Object(kube.Pods, p.Metadata.Namespace, p.Metadata.Name) + "/log?" + query.Encode(),
 	})
 	if err == nil {
@@ -103,7 +102,7 @@ func criLog(data string) string {
 
 // waiting returns why a pod has not started. It reads its events first, because
 // only they have containerd's message.
-func (h prober) waiting(ctx context.Context, as host.Credentials, p objects.Pod) *Finding {
+func (h prober) waiting(ctx context.Context, as kube.Credentials, p objects.Pod) *Finding {
 	var says []string
 	for _, c := range p.Status.ContainerStatuses {
 		if w := c.State.Waiting; w != nil {
@@ -128,9 +127,9 @@ func (h prober) waiting(ctx context.Context, as host.Credentials, p objects.Pod)
 }
 
 // events returns the last warnings about a pod.
-func (h prober) events(ctx context.Context, as host.Credentials, p objects.Pod) []string {
+func (h prober) events(ctx context.Context, as kube.Credentials, p objects.Pod) []string {
 	path := kube.Where(kube.In(kube.Events, p.Metadata.Namespace), "type=Warning,involvedObject.name="+p.Metadata.Name)
-	events, err := kube.List[struct{ Reason, Message string }](host.Reader(ctx, h.API, as), path)
+	events, err := kube.List[struct{ Reason, Message string }](kube.Reader(ctx, h.API, as), path)
 	if err != nil {
 		return []string{fmt.Sprintf("its events cannot be read: %v", err)}
 	}

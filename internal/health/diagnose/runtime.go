@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -44,7 +42,7 @@ func (h prober) network(ctx context.Context) *Finding {
 // conditions reads the conditions of the node.
 func (h prober) conditions(n apistep.NodeReady) link {
 	return func(ctx context.Context) *Finding {
-		node, err := kube.Read[Node](host.Reader(ctx, h.API, n.As), kube.Object(kube.Nodes, "", n.Node))
+		node, err := kube.Read[Node](kube.Reader(ctx, h.API, n.As), kube.Object(kube.Nodes, "", n.Node))
 		if err != nil {
 			return nil // registers reports a missing node
 		}
@@ -54,36 +52,19 @@ func (h prober) conditions(n apistep.NodeReady) link {
 
 // Node has the used fields of a Node.
 type Node struct {
-	Metadata struct {
-		Name, UID   string
-		Annotations map[string]string
-		Labels      map[string]string
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		Unschedulable bool
 		Taints        []struct{ Key, Effect string }
 	}
 	Status struct {
 		NodeInfo   struct{ KubeletVersion string }
-		Conditions []NodeCondition
+		Conditions kube.Conditions
 	}
-}
-
-// NodeCondition is one condition of a node.
-type NodeCondition struct {
-	Type, Status, Reason, Message string
-	LastTransitionTime            time.Time
 }
 
 // Ready reports whether the node is ready.
-func (n Node) Ready() bool {
-	for _, c := range n.Status.Conditions {
-		if c.Type == "Ready" {
-			return c.Status == "True"
-		}
-	}
-	return false
-}
+func (n Node) Ready() bool { return n.Status.Conditions.True("Ready") }
 
 // TakesPods reports whether the scheduler may assign any pod to the node, now or once `muster apply`
 // returns it to service. A node in maintenance stays out of it.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -126,7 +127,7 @@ func last(text, source string) []string {
 
 // environment finds a proxy through which the kubelet would connect to the API
 // server. It reads the environment of the running process.
-func (h prober) environment(as host.Credentials) link {
+func (h prober) environment(as kube.Credentials) link {
 	return func(context.Context) *Finding {
 		pids, err := os.ReadFile(h.Path("/sys/fs/cgroup/system.slice/" + templates.KubeletService + "/cgroup.procs"))
 		if err != nil {

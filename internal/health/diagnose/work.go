@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/hoststep"
 )
 
 // NotCreated is the finding that the API server fails to create an object of a kind.
 func NotCreated(kind string, err error) *Finding {
 	code := fault.WritesFail
-	if host.IsWebhookDown(err) {
+	if kube.IsWebhookDown(err) {
 		code = fault.WebhookDown
 	}
 	return found(code, "no "+kind+" can be created", err.Error())

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/cri/critest"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/steptest"
@@ -26,7 +26,7 @@ import (
 // world is a host on which every link holds.
 type world struct {
 	*steptest.World
-	as      host.Credentials
+	as      kube.Credentials
 	runtime *critest.Runtime
 }
 
@@ -57,7 +57,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(server.Close)
 	w.Write("/ca.crt", 0o644, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	w.Write("/client.crt", 0o600, "")
-	w.as = host.Credentials{Server: server.URL, CA: "/ca.crt", Cert: "/client.crt"}
+	w.as = kube.Credentials{Server: server.URL, CA: "/ca.crt", Cert: "/client.crt"}
 	w.API.Put("/readyz", "ok")
 	return w
 }

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -25,9 +25,9 @@ import (
 
 // connected are the hosts between which connections are tested; *pool.Pool is one.
 type connected interface {
-	Reserve(ctx context.Context, host string, as host.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error)
+	Reserve(ctx context.Context, host string, as kube.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error)
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
-	CreateService(ctx context.Context, host string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
+	CreateService(ctx context.Context, host string, as kube.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error)
 	Try(ctx context.Context, host string, attempts []connectivity.Attempt) ([]connectivity.Result, error)
 	EndPod(ctx context.Context, host string) error
 }

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -31,7 +31,7 @@ type reaching struct {
 	used   []connectivity.Reservation // by test pods
 }
 
-func (r *reaching) Reserve(_ context.Context, _ string, _ host.Credentials, _ []inventory.AddressRange, pods int) (all []connectivity.Reservation, err error) {
+func (r *reaching) Reserve(_ context.Context, _ string, _ kube.Credentials, _ []inventory.AddressRange, pods int) (all []connectivity.Reservation, err error) {
 	for i := range pods {
 		all = append(all, connectivity.Reservation(fmt.Sprint("r", i)))
 	}
@@ -49,7 +49,7 @@ func (r *reaching) StartPod(_ context.Context, host string, reserved connectivit
 	return diagnose.Pod{Addresses: []netip.Addr{netip.MustParseAddr("10.244.0.7")}}, nil
 }
 
-func (r *reaching) CreateService(_ context.Context, name string, as host.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
+func (r *reaching) CreateService(_ context.Context, name string, as kube.Credentials, spec connectivity.ServiceSpec) (connectivity.Service, error) {
 	if r.errs[name] != nil || as.Cert == "" {
 		return connectivity.Service{}, errors.New("connection refused")
 	}

@@ -75,15 +75,15 @@ func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return kube.Read[diagnose.Node](host.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))
+	return kube.Read[diagnose.Node](kube.Reader(ctx, h.API, asKubelet), kube.Object(kube.Nodes, "", field(h, facts.ClusterFile, "host")))
 }
 
 // refusedNode returns a finding if an error of readNode is the API server's decision. Other errors fail the balancer's probe.
 func refusedNode(h *host.Host, err error) *diagnose.Finding {
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return diagnose.Absent(field(h, facts.ClusterFile, "host"))
 	}
-	if status, ok := errors.AsType[*host.StatusError](err); ok && status.Code == http.StatusForbidden {
+	if status, ok := errors.AsType[*kube.StatusError](err); ok && status.Code == http.StatusForbidden {
 		return diagnose.About("", fault.KubeletSilent, "the kubelet may not read its Node", err.Error())
 	}
 	return nil
@@ -106,7 +106,7 @@ func hasLease(ctx context.Context, h *host.Host) error {
 		LeaseDurationSeconds float64
 	}
 	path := kube.Object(kube.Leases, "kube-node-lease", field(h, facts.ClusterFile, "host"))
-	lease, err := kube.Read[struct{ Spec spec }](host.Reader(ctx, h.API, asKubelet), path)
+	lease, err := kube.Read[struct{ Spec spec }](kube.Reader(ctx, h.API, asKubelet), path)
 	if err == nil && h.Now().Sub(lease.Spec.RenewTime).Seconds() > lease.Spec.LeaseDurationSeconds {
 		return errors.New("its Lease has expired")
 	}

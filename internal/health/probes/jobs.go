@@ -73,18 +73,18 @@ var jobs = map[string]job{
 
 var (
 	asAdmin   = as(pki.SuperAdmin().Name)
-	asKubelet = host.Credentials{Server: "https://" + templates.LocalAPIAddress().String(), CA: asAdmin.CA, Cert: step.KubeletClientCert, Key: step.KubeletClientCert}
+	asKubelet = kube.Credentials{Server: "https://" + templates.LocalAPIAddress().String(), CA: asAdmin.CA, Cert: step.KubeletClientCert, Key: step.KubeletClientCert}
 )
 
 // as returns the credentials of a client of the API server on the same host.
-func as(name string) host.Credentials {
+func as(name string) kube.Credentials {
 	dir := templates.PKIDir + "/"
-	return host.Credentials{Server: fmt.Sprint("https://127.0.0.1:", units.APIPort), CA: dir + pki.Kubernetes.CertFile(), Cert: dir + name + ".crt", Key: dir + name + ".key"}
+	return kube.Credentials{Server: fmt.Sprint("https://127.0.0.1:", units.APIPort), CA: dir + pki.Kubernetes.CertFile(), Cert: dir + name + ".crt", Key: dir + name + ".key"}
 }
 
-func reads(as host.Credentials, path string) attempt {
+func reads(as kube.Credentials, path string) attempt {
 	return func(ctx context.Context, h *host.Host) error {
-		_, err := host.Reader(ctx, h.API, as)(path)
+		_, err := kube.Reader(ctx, h.API, as)(path)
 		return err
 	}
 }

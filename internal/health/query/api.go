@@ -12,7 +12,6 @@ import (
 
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/errtree"
@@ -30,7 +29,7 @@ import (
 
 // Getter reads from the API server by the muster-node of a host.
 type Getter interface {
-	Get(ctx context.Context, name string, as host.Credentials, path string) ([]byte, error)
+	Get(ctx context.Context, name string, as kube.Credentials, path string) ([]byte, error)
 }
 
 // Kubectl runs kubectl with the administrator's rights on a control plane: it works

@@ -4,7 +4,6 @@ package query
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
@@ -25,19 +24,10 @@ const (
 	loginPrefix = "muster-login-"
 )
 
-type loginRecord struct {
-	APIVersion string `json:"apiVersion"`
-	Kind       string `json:"kind"`
-	Metadata   struct {
-		Name   string            `json:"name"`
-		Labels map[string]string `json:"labels"`
-	} `json:"metadata"`
-	Data struct {
-		Certificate string `json:"certificate"`
-	} `json:"data"`
-}
+// certificateKey is the entry of a record.
+const certificateKey = "certificate"
 
-// Linker is a Runner that can pass input to a command; *pool.Pool is one.
+// Linker is a Runner that can pass input to a command; *hostconn.Pool is one.
 type Linker interface {
 	Runner
 	Link(ctx context.Context, host string) (*ssh.Conn, error)
@@ -50,8 +40,8 @@ type Logins struct {
 	Hosts         Linker
 }
 
-func (l Logins) list(ctx context.Context, path string) ([]loginRecord, error) {
-	return kube.List[loginRecord](FromAny(ctx, l.Inventory, l.ControlPlanes, l.Hosts), path)
+func (l Logins) list(ctx context.Context, path string) ([]kube.ConfigMap, error) {
+	return kube.List[kube.ConfigMap](FromAny(ctx, l.Inventory, l.ControlPlanes, l.Hosts), path)
 }
 
 func labeled(selector string) string {
@@ -66,7 +56,7 @@ func (l Logins) Certificates(ctx context.Context) ([][]byte, error) {
 	}
 	var all [][]byte
 	for _, r := range records {
-		all = append(all, []byte(r.Data.Certificate))
+		all = append(all, []byte(r.Data[certificateKey]))
 	}
 	return all, nil
 }
@@ -77,19 +67,14 @@ func (l Logins) Add(ctx context.Context, certPEM []byte) error {
 	if err != nil {
 		return err
 	}
-	r := loginRecord{APIVersion: "v1", Kind: "ConfigMap"}
+	r := kube.ConfigMap{Data: map[string]string{certificateKey: string(certPEM)}}
 	r.Metadata.Name = loginPrefix + login.ID()
 	r.Metadata.Labels = map[string]string{loginLabel: "true", issuedLabel: strconv.FormatInt(login.Issued.Unix(), 10)}
-	r.Data.Certificate = string(certPEM)
 	found, err := l.list(ctx, kube.Where(kube.SystemConfigMaps, "metadata.name="+r.Metadata.Name))
-	if err != nil || slices.ContainsFunc(found, func(have loginRecord) bool { return have.Metadata.Name == r.Metadata.Name }) {
+	if err != nil || slices.ContainsFunc(found, func(have kube.ConfigMap) bool { return have.Metadata.Name == r.Metadata.Name }) {
 		return err
 	}
-	body, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	if err := l.kubectl(ctx, body, "create", "--filename=-", "--raw", kube.SystemConfigMaps); err != nil {
+	if err := l.kubectl(ctx, r.JSON(), "create", "--filename=-", "--raw", kube.SystemConfigMaps); err != nil {
 		return err
 	}
 	_ = l.prune(ctx, login) // the next login tries again
@@ -102,7 +87,7 @@ func (l Logins) prune(ctx context.Context, newest pki.Login) error {
 	records, err := l.list(ctx, labeled(fmt.Sprintf("%s<%d", issuedLabel, limit.Unix())))
 	var names []string
 	for _, r := range records {
-		if login, err := pki.ParseLogin([]byte(r.Data.Certificate)); err == nil && login.Until.Before(newest.Issued) {
+		if login, err := pki.ParseLogin([]byte(r.Data[certificateKey])); err == nil && login.Until.Before(newest.Issued) {
 			names = append(names, loginPrefix+login.ID())
 		}
 	}

@@ -49,22 +49,16 @@ func NewOrigins(inv inventory.Inventory) (*Origins, error) {
 // Pods returns the names of muster's own pods on a node.
 func (o *Origins) Pods(node string) []string { return o.pods[node] }
 
-// writer is an entry of an object's managedFields.
-type writer struct{ Manager, Subresource string }
-
-func (w writer) isMuster() bool { return w.Manager == step.FieldManager }
+func isMuster(w kube.Writer) bool { return w.Manager == step.FieldManager }
 
 // isUser reports whether the writer may have added a value of a user to the object.
-func (w writer) isUser() bool {
-	return !w.isMuster() && w.Subresource == "" && w.Manager != "kube-controller-manager"
+func isUser(w kube.Writer) bool {
+	return !isMuster(w) && w.Subresource == "" && w.Manager != "kube-controller-manager"
 }
 
 // header has the fields that show where an object comes from.
 type header struct {
-	Metadata struct {
-		Name          string
-		ManagedFields []writer
-	}
+	Metadata       kube.ManagedMeta
 	InvolvedObject struct {
 		reference
 		Namespace string
@@ -89,12 +83,12 @@ func (o *Origins) isOwn(kind string, item []byte) (bool, error) {
 		return about.Kind == "Node" || about.Namespace == kube.System && o.own[about.reference], nil
 	case kind == "Pod":
 		return false, o.notePod(item)
-	case o.network[self] || !slices.ContainsFunc(h.Metadata.ManagedFields, writer.isMuster):
+	case o.network[self] || !slices.ContainsFunc(h.Metadata.ManagedFields, isMuster):
 		return isRecord(self), nil
 	}
 	o.own[self] = true
 	o.workloads[kind+" "+kube.System+"/"+self.Name] = true
-	return isRecord(self) || !slices.ContainsFunc(h.Metadata.ManagedFields, writer.isUser), nil
+	return isRecord(self) || !slices.ContainsFunc(h.Metadata.ManagedFields, isUser), nil
 }
 
 func (o *Origins) notePod(item []byte) error {

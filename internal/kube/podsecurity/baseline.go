@@ -10,6 +10,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // EnforceLabel is the label with which a namespace chooses its standard.
@@ -17,7 +19,7 @@ const EnforceLabel = "pod-security.kubernetes.io/enforce"
 
 // Pod has the fields of a pod or a pod template that the baseline standard restricts.
 type Pod struct {
-	Metadata struct{ Annotations map[string]string }
+	Metadata kube.Meta
 	Spec     podSpec
 }
 

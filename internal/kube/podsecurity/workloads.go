@@ -27,11 +27,8 @@ var workloadKinds = []struct{ apiVersion, kind, collection string }{
 
 // workload is an object of any of workloadKinds. Its kind decides which of the three pods it has.
 type workload struct {
-	Metadata struct {
-		kube.Meta
-		OwnerReferences []struct{ Kind string }
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		podSpec
 		Template    Pod
 		JobTemplate struct{ Spec struct{ Template Pod } }
@@ -54,7 +51,7 @@ func (w workload) reason(kind string) string {
 
 // past reports whether a workload will create no more pods: it is a completed Job, or a revision of a Deployment.
 func (w workload) past() bool {
-	return w.Status.CompletionTime != "" || slices.Contains(w.Metadata.OwnerReferences, struct{ Kind string }{"Deployment"})
+	return w.Status.CompletionTime != "" || slices.ContainsFunc(w.Metadata.OwnerReferences, func(o kube.Owner) bool { return o.Kind == "Deployment" })
 }
 
 // Reason returns why the standard rejects the pods of an object in YAML, or "" if it does not, or if the object is no workload.

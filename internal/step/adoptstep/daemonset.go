@@ -31,7 +31,7 @@ func (d DaemonSet) Collection() string {
 // DaemonSetReleased keeps a DaemonSet, if it exists, off the nodes with a ReleasedLabel. Its pods on other
 // nodes are not replaced for that: it gets the update strategy OnDelete in the same request.
 type DaemonSetReleased struct {
-	As host.Credentials
+	As kube.Credentials
 	DaemonSet
 }
 
@@ -46,14 +46,8 @@ func (DaemonSetReleased) Touches() []step.Touch { return nil }
 
 // selectorTerm is a NodeSelectorTerm (core/v1). A node has to match one of the terms, with all its parts.
 type selectorTerm struct {
-	MatchExpressions []requirement `json:"matchExpressions,omitempty"`
-	MatchFields      []requirement `json:"matchFields,omitempty"`
-}
-
-type requirement struct {
-	Key      string   `json:"key"`
-	Operator string   `json:"operator"`
-	Values   []string `json:"values,omitempty"`
+	MatchExpressions []kube.Requirement `json:"matchExpressions,omitempty"`
+	MatchFields      []kube.Requirement `json:"matchFields,omitempty"`
 }
 
 // missing returns the terms that the DaemonSet needs, or nil if it has them or does not exist.
@@ -71,7 +65,7 @@ func (d DaemonSetReleased) missing(ctx context.Context, h *host.Host) ([]selecto
 			}
 		}
 	}
-	if err := step.GetObject(ctx, h, d.As, d.Collection()+"/"+d.Name, &set); host.IsNotFound(err) {
+	if err := step.GetObject(ctx, h, d.As, d.Collection()+"/"+d.Name, &set); kube.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -82,8 +76,8 @@ func (d DaemonSetReleased) missing(ctx context.Context, h *host.Host) ([]selecto
 	}
 	var changed []selectorTerm
 	for i, t := range terms {
-		if !slices.ContainsFunc(t.MatchExpressions, func(r requirement) bool { return r.Key == releasedLabel }) {
-			terms[i].MatchExpressions = append(t.MatchExpressions, requirement{Key: releasedLabel, Operator: "DoesNotExist"})
+		if !slices.ContainsFunc(t.MatchExpressions, func(r kube.Requirement) bool { return r.Key == releasedLabel }) {
+			terms[i].MatchExpressions = append(t.MatchExpressions, kube.Requirement{Key: releasedLabel, Operator: "DoesNotExist"})
 			changed = terms
 		}
 	}
@@ -110,14 +104,14 @@ func (d DaemonSetReleased) Do(ctx context.Context, h *host.Host) error {
 		`{"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": `+string(list)+`}}}}}}}`)
 }
 
-func mergePatch(ctx context.Context, h *host.Host, as host.Credentials, path, patch string) error {
-	_, err := h.API.Call(ctx, as, host.Call{Method: http.MethodPatch, Path: path, ContentType: "application/merge-patch+json", Body: []byte(patch)})
+func mergePatch(ctx context.Context, h *host.Host, as kube.Credentials, path, patch string) error {
+	_, err := h.API.Call(ctx, as, kube.Call{Method: http.MethodPatch, Path: path, ContentType: "application/merge-patch+json", Body: []byte(patch)})
 	return err
 }
 
 // ReleasedLabel sets or removes the label that ends the pods of released DaemonSets on a node.
 type ReleasedLabel struct {
-	As   host.Credentials
+	As   kube.Credentials
 	Node string
 	On   bool
 }
@@ -137,7 +131,7 @@ func (ReleasedLabel) Touches() []step.Touch { return nil }
 // Done reads the node.
 func (l ReleasedLabel) Done(ctx context.Context, h *host.Host) (bool, error) {
 	var n struct {
-		Metadata struct{ Labels map[string]string }
+		Metadata kube.Meta
 	}
 	err := step.GetObject(ctx, h, l.As, apistep.NodePath(l.Node), &n)
 	_, has := n.Metadata.Labels[releasedLabel]
@@ -146,18 +140,19 @@ func (l ReleasedLabel) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Do changes the node.
 func (l ReleasedLabel) Do(ctx context.Context, h *host.Host) error {
-	value := "null"
+	var value *string
 	if l.On {
-		value = `""`
+		value = new("")
 	}
-	return mergePatch(ctx, h, l.As, apistep.NodePath(l.Node), fmt.Sprintf(`{"metadata": {"labels": {%q: %s}}}`, releasedLabel, value))
+	_, err := h.API.Call(ctx, l.As, kube.PatchOf(apistep.NodePath(l.Node), kube.PatchMeta{Labels: map[string]*string{releasedLabel: value}}))
+	return err
 }
 
 // NoDaemonSetPod waits until a node has no pod of some DaemonSets. The kubelet deletes a pod when its
 // containers have ended.
 type NoDaemonSetPod struct {
 	step.Waits
-	As      host.Credentials
+	As      kube.Credentials
 	Node    string
 	Sets    []DaemonSet
 	Timeout time.Duration
@@ -172,7 +167,7 @@ func (n NoDaemonSetPod) Within() time.Duration { return n.Timeout }
 
 // Done lists the pods of the node once.
 func (n NoDaemonSetPod) Done(ctx context.Context, h *host.Host) (bool, error) {
-	pods, err := eviction.ListPods(host.Reader(ctx, h.API, n.As), kube.PodsOn(n.Node))
+	pods, err := eviction.ListPods(kube.Reader(ctx, h.API, n.As), kube.PodsOn(n.Node))
 	if err != nil {
 		return false, err
 	}

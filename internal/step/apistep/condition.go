@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -23,7 +24,7 @@ import (
 // Ready waits until a path of the API server returns 200.
 type Ready struct {
 	step.Waits
-	As   host.Credentials
+	As   kube.Credentials
 	Path string // /readyz
 	// Version, such as 1.37.3, is the one that the API server has to report; empty is any.
 	Version string `json:",omitempty"`
@@ -44,7 +45,7 @@ func (r Ready) Within() time.Duration { return r.Timeout }
 
 // Done sends one request, and another one for the version.
 func (r Ready) Done(ctx context.Context, h *host.Host) (bool, error) {
-	_, err := h.API.Call(ctx, r.As, host.Call{Method: http.MethodGet, Path: r.Path})
+	_, err := h.API.Call(ctx, r.As, kube.Call{Method: http.MethodGet, Path: r.Path})
 	if err != nil || r.Version == "" {
 		return err == nil, err
 	}
@@ -74,7 +75,7 @@ func hasVersion(program, reported, want string) error {
 // NodeReady waits until a node is registered or, with Condition "Ready", can run pods.
 type NodeReady struct {
 	step.Waits
-	As        host.Credentials
+	As        kube.Credentials
 	Node      string
 	Condition string // "" for registered with a pod subnet, or "Ready"
 	// ThisBoot waits until the kubelet has reported since this host was started: a node may still be
@@ -135,7 +136,7 @@ func (n NodeReady) Done(ctx context.Context, h *host.Host) (bool, error) {
 // Resolves waits until a DNS server resolves a name.
 type Resolves struct {
 	step.Waits
-	As      host.Credentials // to read the state of the server's pods if it does not answer
+	As      kube.Credentials // to read the state of the server's pods if it does not answer
 	Server  netip.AddrPort
 	Name    string // fully qualified, with a dot at the end
 	Timeout time.Duration

@@ -8,13 +8,14 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 )
 
 // Cordon cordons or uncordons a node. It does not uncordon a node that an administrator
 // has cordoned: an annotation marks those that muster has cordoned.
 type Cordon struct {
-	As   host.Credentials
+	As   kube.Credentials
 	Node string
 	On   bool
 	// Temporary is set while a host leaves the cluster or is upgraded. If that is interrupted,
@@ -46,7 +47,7 @@ func (c Cordon) Touches() []step.Touch { return nil }
 // muster. A node that is not registered needs no change.
 func (c Cordon) Done(ctx context.Context, h *host.Host) (bool, error) {
 	n, err := GetNode(ctx, h, c.As, c.Node)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return true, nil
 	}
 	if err != nil {
@@ -78,11 +79,11 @@ func (c Cordon) Do(ctx context.Context, h *host.Host) error {
 			if c.Temporary {
 				why = CordonTemporary
 			}
-			patch.Metadata.Annotations = map[string]any{CordonNote: why}
+			patch.Metadata.Annotations = map[string]*string{CordonNote: &why}
 			patch.Spec = map[string]any{"unschedulable": true}
 		default:
-			patch.Metadata.Annotations = map[string]any{CordonNote: nil}
-			if !slices.ContainsFunc(n.Metadata.ManagedFields, fieldOwner.cordonsWithoutNote) {
+			patch.Metadata.Annotations = map[string]*string{CordonNote: nil}
+			if !slices.ContainsFunc(n.Metadata.ManagedFields, cordonsWithoutNote) {
 				patch.Spec = map[string]any{"unschedulable": nil}
 			}
 		}
@@ -90,21 +91,9 @@ func (c Cordon) Do(ctx context.Context, h *host.Host) error {
 	})
 }
 
-// fieldOwner is an entry of a node's managedFields.
-type fieldOwner struct {
-	FieldsV1 struct {
-		Metadata struct {
-			Annotations map[string]struct{} `json:"f:annotations"`
-		} `json:"f:metadata"`
-		Spec struct {
-			Unschedulable *struct{} `json:"f:unschedulable"`
-		} `json:"f:spec"`
-	}
-}
-
 // cordonsWithoutNote reports whether another client than muster has cordoned the node. muster's annotation
 // outlives `kubectl uncordon`, and so does not show whose the present cordon is.
-func (o fieldOwner) cordonsWithoutNote() bool {
+func cordonsWithoutNote(o kube.Writer) bool {
 	_, noted := o.FieldsV1.Metadata.Annotations["f:"+CordonNote]
 	return o.FieldsV1.Spec.Unschedulable != nil && !noted
 }

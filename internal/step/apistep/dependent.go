@@ -3,7 +3,7 @@
 package apistep
 
 import (
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 )
 
@@ -17,7 +17,7 @@ type Dependent interface {
 // Dependencies are what package diagnose can examine.
 type Dependencies interface {
 	Unit(name string)
-	API(as host.Credentials)
+	API(as kube.Credentials)
 	Version(of step.Condition)
 	Node(NodeReady)
 	Workloads(Settled)

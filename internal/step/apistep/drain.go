@@ -26,7 +26,7 @@ import (
 // disruption budgets, and waits until the pods have ended. It keeps static pods, those
 // of DaemonSets and those that have finished. The node must be cordoned before.
 type Drain struct {
-	As      host.Credentials
+	As      kube.Credentials
 	Node    string
 	Timeout time.Duration
 	// DeleteLocalData allows the eviction of pods with emptyDir volumes, whose data are lost,
@@ -54,7 +54,7 @@ func (d Drain) Done(ctx context.Context, h *host.Host) (bool, error) {
 // Restarts reports whether the node is still in service: a drain needs a slot of its lane.
 func (d Drain) Restarts(ctx context.Context, h *host.Host, _ []step.Touch) (bool, error) {
 	n, err := GetNode(ctx, h, d.As, d.Node)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return false, nil
 	}
 	if err != nil || !n.Spec.Unschedulable {
@@ -66,7 +66,7 @@ func (d Drain) Restarts(ctx context.Context, h *host.Host, _ []step.Touch) (bool
 
 // left lists the pods that the node must lose to be drained.
 func (d Drain) left(ctx context.Context, h *host.Host) ([]eviction.Pod, error) {
-	pods, err := eviction.ListPods(host.Reader(ctx, h.API, d.As), kube.PodsOn(d.Node))
+	pods, err := eviction.ListPods(kube.Reader(ctx, h.API, d.As), kube.PodsOn(d.Node))
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (r refusal) queue(p eviction.Pod) string {
 }
 
 func tooMany(err error) bool {
-	var status *host.StatusError
+	var status *kube.StatusError
 	return errors.As(err, &status) && status.Code == http.StatusTooManyRequests
 }
 
@@ -183,7 +183,7 @@ func (r drainer) round(ctx context.Context) (waitsFor string, err error) {
 // passing reports whether an error may be temporary, as when an API server restarts or is
 // overloaded.
 func passing(err error) bool {
-	var status *host.StatusError
+	var status *kube.StatusError
 	return err != nil && (!errors.As(err, &status) || status.Code >= http.StatusInternalServerError || tooMany(err))
 }
 
@@ -272,24 +272,10 @@ func (r drainer) note(ctx context.Context, pods []eviction.Pod, answers []error)
 	}
 }
 
-// evictOne requests one eviction
-// (https://kubernetes.io/docs/concepts/scheduling-eviction/api-eviction/). The UID
-// prevents the eviction of a new pod of the same name on another node.
+// evictOne requests one eviction.
 func (r drainer) evictOne(ctx context.Context, p eviction.Pod) error {
-	m := p.Metadata
-	body, err := json.Marshal(map[string]any{
-		"apiVersion": "policy/v1", "kind": "Eviction",
-		"metadata":      map[string]string{"namespace": m.Namespace, "name": m.Name},
-		"deleteOptions": map[string]any{"preconditions": map[string]string{"uid": m.UID}},
-	})
-	if err != nil {
-		return err
-	}
-	answer, err := r.host.API.Call(ctx, r.As, host.Call{
-		Method: http.MethodPost, ContentType: "application/json", Body: body,
-		Path: kube.Object(kube.Pods, m.Namespace, m.Name) + "/eviction",
-	})
-	if host.IsNotFound(err) || host.IsConflict(err) {
+	answer, err := r.host.API.Call(ctx, r.As, kube.Evict(p.Metadata))
+	if kube.IsNotFound(err) || kube.IsConflict(err) {
 		return nil // deleted, or replaced by another pod: the next round lists the pods again
 	}
 	if err != nil {
@@ -300,7 +286,7 @@ func (r drainer) evictOne(ctx context.Context, p eviction.Pod) error {
 
 // budgets lists the budgets of all namespaces.
 func (d Drain) budgets(ctx context.Context, h *host.Host) ([]eviction.Budget, error) {
-	return kube.List[eviction.Budget](host.Reader(ctx, h.API, d.As), eviction.BudgetsPath)
+	return kube.List[eviction.Budget](kube.Reader(ctx, h.API, d.As), eviction.BudgetsPath)
 }
 
 // failure returns the error in a response with a status of success: for a pod with several
@@ -315,7 +301,7 @@ func failure(answer []byte) error {
 		return err
 	}
 	if status.Status == "Failure" {
-		return &host.StatusError{Code: status.Code, Message: status.Message}
+		return &kube.StatusError{Code: status.Code, Message: status.Message}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/text/prose"
 )
@@ -16,7 +17,7 @@ import (
 // Entries sets entries of a ConfigMap in one request, and leaves its other entries as they are. It creates a
 // ConfigMap that is missing.
 type Entries struct {
-	As         host.Credentials
+	As         kube.Credentials
 	Path, Name string // as of Object
 	Data       map[string]string
 	// Drop are the keys to delete.
@@ -38,7 +39,7 @@ func (e Entries) Touches() []step.Touch { return nil }
 // Done reports whether the ConfigMap has all entries.
 func (e Entries) Done(ctx context.Context, h *host.Host) (bool, error) {
 	var have struct{ Data map[string]string }
-	if err := step.GetObject(ctx, h, e.As, e.Path+"/"+e.Name, &have); err != nil && !host.IsNotFound(err) {
+	if err := step.GetObject(ctx, h, e.As, e.Path+"/"+e.Name, &have); err != nil && !kube.IsNotFound(err) {
 		return false, err
 	}
 	for key, want := range e.Data {
@@ -56,19 +57,15 @@ func (e Entries) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Do merges the entries into the ConfigMap.
 func (e Entries) Do(ctx context.Context, h *host.Host) error {
-	err := e.send(ctx, h, host.Call{Method: http.MethodPatch, Path: e.Path + "/" + e.Name, ContentType: "application/merge-patch+json"})
-	if host.IsNotFound(err) {
+	err := e.send(ctx, h, kube.Call{Method: http.MethodPatch, Path: e.Path + "/" + e.Name, ContentType: "application/merge-patch+json"})
+	if kube.IsNotFound(err) {
 		e.Drop = nil
-		err = e.send(ctx, h, host.Call{Method: http.MethodPost, Path: e.Path, ContentType: "application/json"})
+		err = e.send(ctx, h, kube.Call{Method: http.MethodPost, Path: e.Path, ContentType: "application/json"})
 	}
 	return err
 }
 
-func (e Entries) send(ctx context.Context, h *host.Host, call host.Call) (err error) {
-	type metadata struct {
-		Name   string            `json:"name"`
-		Labels map[string]string `json:"labels,omitempty"`
-	}
+func (e Entries) send(ctx context.Context, h *host.Host, call kube.Call) (err error) {
 	data := map[string]*string{}
 	for _, key := range e.Drop {
 		data[key] = nil
@@ -77,11 +74,10 @@ func (e Entries) send(ctx context.Context, h *host.Host, call host.Call) (err er
 		data[key] = &value
 	}
 	call.Body, err = json.Marshal(struct {
-		APIVersion string             `json:"apiVersion"`
-		Kind       string             `json:"kind"`
-		Metadata   metadata           `json:"metadata"`
-		Data       map[string]*string `json:"data"`
-	}{"v1", "ConfigMap", metadata{e.Name, e.Labels}, data})
+		kube.Type
+		Metadata kube.Meta          `json:"metadata"`
+		Data     map[string]*string `json:"data"`
+	}{kube.Type{APIVersion: "v1", Kind: "ConfigMap"}, kube.Meta{Name: e.Name, Labels: e.Labels}, data})
 	if err == nil {
 		_, err = h.API.Call(ctx, e.As, call)
 	}

@@ -16,15 +16,8 @@ import (
 
 // Node is the part of a Node that steps read.
 type Node struct {
-	Metadata struct {
-		Name            string
-		UID             string
-		ResourceVersion string
-		Annotations     map[string]string
-		Finalizers      []string
-		ManagedFields   []fieldOwner
-	}
-	Spec struct {
+	Metadata kube.ManagedMeta
+	Spec     struct {
 		PodCIDR       string
 		Unschedulable bool
 		Taints        []json.RawMessage // unparsed, as controllers use fields that Taint lacks
@@ -36,7 +29,7 @@ type Node struct {
 }
 
 // Conditions are those in the status of an API object.
-type Conditions []struct{ Type, Status, Reason, Message string }
+type Conditions kube.Conditions
 
 // IsTrue reports whether the object has a condition that is true. The error says why one is not.
 func (all Conditions) IsTrue(kind string) (bool, error) {
@@ -90,22 +83,19 @@ func (n Node) hasTaint(key string) bool {
 
 func NodePath(name string) string { return kube.Object(kube.Nodes, "", name) }
 
-func GetNode(ctx context.Context, h *host.Host, as host.Credentials, name string) (Node, error) {
+func GetNode(ctx context.Context, h *host.Host, as kube.Credentials, name string) (Node, error) {
 	var n Node
 	return n, step.GetObject(ctx, h, as, NodePath(name), &n)
 }
 
-func listNodes(ctx context.Context, h *host.Host, as host.Credentials) ([]Node, error) {
-	return kube.List[Node](host.Reader(ctx, h.API, as), kube.Nodes)
+func listNodes(ctx context.Context, h *host.Host, as kube.Credentials) ([]Node, error) {
+	return kube.List[Node](kube.Reader(ctx, h.API, as), kube.Nodes)
 }
 
 // NodePatch is a change to a Node (RFC 7386): fields by name, nil to remove one.
 type NodePatch struct {
-	Metadata struct {
-		ResourceVersion string         `json:"resourceVersion"`
-		Annotations     map[string]any `json:"annotations,omitempty"`
-	} `json:"metadata"`
-	Spec map[string]any `json:"spec,omitempty"`
+	Metadata kube.PatchMeta `json:"metadata"`
+	Spec     map[string]any `json:"spec,omitempty"`
 }
 
 // nodeTries is how often a change of a Node is tried if other clients change it at the
@@ -115,17 +105,17 @@ const nodeTries = 20
 
 // ChangeNode reads a Node, calls change to fill in a patch, and applies the patch. If
 // another client has changed the Node in between, it starts again.
-func ChangeNode(ctx context.Context, h *host.Host, as host.Credentials, name string, change func(Node, *NodePatch) error) error {
+func ChangeNode(ctx context.Context, h *host.Host, as kube.Credentials, name string, change func(Node, *NodePatch) error) error {
 	var err error
 	for range nodeTries {
-		if err = changeNodeOnce(ctx, h, as, name, change); !host.IsConflict(err) {
+		if err = changeNodeOnce(ctx, h, as, name, change); !kube.IsConflict(err) {
 			return err
 		}
 	}
 	return err
 }
 
-func changeNodeOnce(ctx context.Context, h *host.Host, as host.Credentials, name string, change func(Node, *NodePatch) error) error {
+func changeNodeOnce(ctx context.Context, h *host.Host, as kube.Credentials, name string, change func(Node, *NodePatch) error) error {
 	n, err := GetNode(ctx, h, as, name)
 	if err != nil {
 		return err
@@ -139,7 +129,7 @@ func changeNodeOnce(ctx context.Context, h *host.Host, as host.Credentials, name
 	if err != nil {
 		return err
 	}
-	_, err = h.API.Call(ctx, as, host.Call{
+	_, err = h.API.Call(ctx, as, kube.Call{
 		Method: http.MethodPatch, Path: NodePath(name), ContentType: "application/merge-patch+json", Body: body,
 	})
 	return err

@@ -25,7 +25,7 @@ import (
 //
 // The kubelet must be stopped before, as it registers the Node again when it starts.
 type NodeAbsent struct {
-	As   host.Credentials
+	As   kube.Credentials
 	Node string
 	// UID is that of the Node to delete; "" means any. It keeps a repeated run from
 	// deleting the Node of a new machine with the same name.
@@ -43,7 +43,7 @@ func (a NodeAbsent) Touches() []step.Touch { return nil }
 // Done reports whether the API server does not have the Node.
 func (a NodeAbsent) Done(ctx context.Context, h *host.Host) (bool, error) {
 	n, err := GetNode(ctx, h, a.As, a.Node)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return true, nil
 	}
 	return err == nil && a.another(n), err
@@ -73,7 +73,7 @@ func (a NodeAbsent) DoReporting(ctx context.Context, h *host.Host, report func(s
 		}
 		n, err := GetNode(ctx, h, a.As, a.Node)
 		switch {
-		case host.IsNotFound(err) || err == nil && a.another(n):
+		case kube.IsNotFound(err) || err == nil && a.another(n):
 			return "", nil
 		case err != nil:
 			return fmt.Sprintf("node %s cannot be read: %v", a.Node, err), nil
@@ -84,7 +84,7 @@ func (a NodeAbsent) DoReporting(ctx context.Context, h *host.Host, report func(s
 }
 
 func (a NodeAbsent) delete(ctx context.Context, h *host.Host) error {
-	call := host.Call{Method: http.MethodDelete, Path: NodePath(a.Node)}
+	call := kube.Call{Method: http.MethodDelete, Path: NodePath(a.Node)}
 	if a.UID != "" {
 		body, err := json.Marshal(map[string]any{"preconditions": map[string]string{"uid": a.UID}})
 		if err != nil {
@@ -93,7 +93,7 @@ func (a NodeAbsent) delete(ctx context.Context, h *host.Host) error {
 		call.ContentType, call.Body = "application/json", body
 	}
 	_, err := h.API.Call(ctx, a.As, call)
-	if host.IsNotFound(err) || host.IsConflict(err) {
+	if kube.IsNotFound(err) || kube.IsConflict(err) {
 		return nil // deleted, or replaced by that of another machine
 	}
 	return err
@@ -105,7 +105,7 @@ func (a NodeAbsent) delete(ctx context.Context, h *host.Host) error {
 // that use them cannot start on other nodes.
 type VolumesDetached struct {
 	step.Waits
-	As      host.Credentials
+	As      kube.Credentials
 	Node    string
 	Timeout time.Duration
 }
@@ -130,7 +130,7 @@ func (v VolumesDetached) Done(ctx context.Context, h *host.Host) (bool, error) {
 			Source             struct{ PersistentVolumeName string }
 		}
 	}
-	attachments, err := kube.List[attachment](host.Reader(ctx, h.API, v.As), kube.VolumeAttachments)
+	attachments, err := kube.List[attachment](kube.Reader(ctx, h.API, v.As), kube.VolumeAttachments)
 	if err != nil {
 		return false, err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -15,7 +16,7 @@ import (
 // ObjectReady waits until a condition in the status of an API object is true.
 type ObjectReady struct {
 	step.Waits
-	As         host.Credentials
+	As         kube.Credentials
 	Path, Name string // as of Object
 	Condition  string // such as Available
 	Timeout    time.Duration

@@ -25,7 +25,7 @@ import (
 // The caller must know that the machine is off. When the machine is back, the taint
 // must be removed, as it evicts every pod.
 type OutOfService struct {
-	As   host.Credentials
+	As   kube.Credentials
 	Node string
 	On   bool
 	// Timeout is the longest wait for the node to become not Ready. Kubernetes needs some
@@ -52,7 +52,7 @@ func (o OutOfService) Touches() []step.Touch { return nil }
 // node that is not registered needs no taint, as its pods are deleted.
 func (o OutOfService) Done(ctx context.Context, h *host.Host) (bool, error) {
 	n, err := GetNode(ctx, h, o.As, o.Node)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return true, nil
 	}
 	if err != nil {
@@ -106,14 +106,14 @@ func (o OutOfService) Do(ctx context.Context, h *host.Host) error {
 // changed yet.
 func (o OutOfService) DoReporting(ctx context.Context, h *host.Host, report func(string)) error {
 	if o.Timeout == 0 {
-		return o.Do(ctx, h.WithAPI(host.RetryingAPI{API: h.API}))
+		return o.Do(ctx, h.WithAPI(kube.RetryingAPI{API: h.API}))
 	}
 	released := false
 	return poll.Within(ctx, o.Timeout, report, func(ctx context.Context) (string, error) {
 		err := o.Do(ctx, h)
 		if errtree.Has[*readyError](err) && !released { // if all workers are off, the control plane blames itself for their silence
-			_, failed := h.API.Call(ctx, o.As, host.Call{Method: http.MethodDelete, Path: kube.ContactLease})
-			released = failed == nil || host.IsNotFound(failed)
+			_, failed := h.API.Call(ctx, o.As, kube.Call{Method: http.MethodDelete, Path: kube.ContactLease})
+			released = failed == nil || kube.IsNotFound(failed)
 		}
 		if passing(err) {
 			return err.Error(), nil

@@ -20,7 +20,7 @@ import (
 // that are away.
 type Rollout struct {
 	step.Waits
-	As              host.Credentials
+	As              kube.Credentials
 	Namespace, Name string
 	DaemonSet       bool `json:",omitempty"`
 	// Claim is the path in the API of a claim that the pods need; empty: none.
@@ -53,7 +53,7 @@ func (r Rollout) Within() time.Duration { return r.Timeout }
 
 // workload is a Deployment or a DaemonSet. Each has one of the two groups of counts.
 type workload struct {
-	Metadata struct{ Generation int64 }
+	Metadata kube.Meta
 	Status   struct {
 		ObservedGeneration                                              int64
 		Replicas, UpdatedReplicas, AvailableReplicas                    int

@@ -21,7 +21,7 @@ import (
 // run elsewhere then, and another node may be drained.
 type Settled struct {
 	step.Waits
-	As host.Credentials
+	As kube.Credentials
 	// Except are workloads that lacked pods before, or had some which were not ready: they are not waited for.
 	// The names are those of eviction.Pod.Workload.
 	Except  []string `json:",omitempty"`
@@ -42,11 +42,11 @@ func (s Settled) Within() time.Duration { return s.Timeout }
 // Done lists the workloads and then the pods, so that it misses no pod that is created in between. The
 // error names those that are not ready.
 func (s Settled) Done(ctx context.Context, h *host.Host) (bool, error) {
-	incomplete, err := eviction.ListIncomplete(host.Reader(ctx, h.API, s.As))
+	incomplete, err := eviction.ListIncomplete(kube.Reader(ctx, h.API, s.As))
 	if err != nil {
 		return false, err
 	}
-	pods, err := eviction.ListPods(host.Reader(ctx, h.API, s.As), kube.Pods)
+	pods, err := eviction.ListPods(kube.Reader(ctx, h.API, s.As), kube.Pods)
 	if err != nil {
 		return false, err
 	}

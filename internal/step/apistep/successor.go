@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/eviction"
@@ -83,7 +82,7 @@ func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []
 	if len(others) > 0 {
 		return others, ""
 	}
-	pods, err := eviction.ListPods(host.Reader(ctx, r.host.API, r.As), kube.Where(kube.Pods, "status.phase=Pending"))
+	pods, err := eviction.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.Where(kube.Pods, "status.phase=Pending"))
 	starts := slices.IndexFunc(pods, func(p eviction.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
 	switch {
 	case err == nil && starts < 0, r.waitedFor(registry):
@@ -95,7 +94,7 @@ func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []
 }
 
 func (r drainer) namespace(ctx context.Context, name string) ([]eviction.Pod, error) {
-	return eviction.ListPods(host.Reader(ctx, r.host.API, r.As), kube.In(kube.Pods, name))
+	return eviction.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.In(kube.Pods, name))
 }
 
 // noPlace returns why the node's pods could not start elsewhere, or "" if they can.
@@ -125,7 +124,7 @@ func (r drainer) noPlace(ctx context.Context) string {
 func (r drainer) unnoticed(ctx context.Context) string {
 	n, err := GetNode(ctx, r.host, r.As, r.Node)
 	switch {
-	case host.IsNotFound(err):
+	case kube.IsNotFound(err):
 		return ""
 	case err != nil:
 		return fmt.Sprintf("node %s cannot be read: %v", r.Node, err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 )
 
@@ -17,7 +18,7 @@ import (
 // the same list, so muster records its own in an annotation, and does not change the
 // others.
 type Taints struct {
-	As     host.Credentials `json:"As"`
+	As     kube.Credentials `json:"As"`
 	Node   string           `json:"Node"`
 	Taints []Taint          `json:"Taints"`
 }
@@ -64,7 +65,7 @@ func (t Taints) Touches() []step.Touch { return nil }
 // that were removed from the inventory.
 func (t Taints) Done(ctx context.Context, h *host.Host) (bool, error) {
 	n, err := GetNode(ctx, h, t.As, t.Node)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return false, nil
 	}
 	if err != nil {
@@ -120,7 +121,7 @@ func (t Taints) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 		note, err := json.Marshal(t.Taints)
-		patch.Metadata.Annotations = map[string]any{taintsNote: string(note)}
+		patch.Metadata.Annotations = map[string]*string{taintsNote: new(string(note))}
 		patch.Spec = map[string]any{"taints": list}
 		return err
 	})

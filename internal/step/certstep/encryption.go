@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -118,7 +119,7 @@ func ownKeys(h *host.Host) ([]encryption.Key, error) {
 // Secrets, which it reads every minute.
 type KeysLoaded struct {
 	step.Waits
-	As      host.Credentials
+	As      kube.Credentials
 	Timeout time.Duration
 }
 
@@ -138,7 +139,7 @@ func (l KeysLoaded) Done(ctx context.Context, h *host.Host) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	metrics, err := h.API.Call(ctx, l.As, host.Call{Method: http.MethodGet, Path: "/metrics"})
+	metrics, err := h.API.Call(ctx, l.As, kube.Call{Method: http.MethodGet, Path: "/metrics"})
 	if err != nil {
 		return false, err
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 )
@@ -23,7 +24,7 @@ import (
 // its name: the API servers then refuse the old machine by its fingerprints
 // (pki.Refused). The step runs on the machine itself.
 type Fingerprints struct {
-	As    host.Credentials
+	As    kube.Credentials
 	Node  string
 	Certs []string // paths
 }
@@ -68,7 +69,7 @@ func (f Fingerprints) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 		note, err := json.Marshal(wanted)
-		patch.Metadata.Annotations = map[string]any{fingerprintsNote: string(note)}
+		patch.Metadata.Annotations = map[string]*string{fingerprintsNote: new(string(note))}
 		return err
 	})
 }

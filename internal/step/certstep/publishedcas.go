@@ -4,7 +4,6 @@ package certstep
 
 import (
 	"context"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"net/http"
@@ -21,7 +20,7 @@ import (
 // extension API servers, the controller manager and the scheduler know the CAs of clients and
 // of the front proxy. API servers only add to it
 // (k8s.io/kubernetes/pkg/controlplane/controller/clusterauthenticationtrust).
-type PublishedCAs struct{ As host.Credentials }
+type PublishedCAs struct{ As kube.Credentials }
 
 var _ = step.Declare[PublishedCAs]("published-cas", step.ReasonOther)
 
@@ -29,14 +28,6 @@ const publishedCAs = kube.SystemConfigMaps + "/extension-apiserver-authenticatio
 
 // publishedKeys are the keys of the ConfigMap with CAs.
 var publishedKeys = map[string]pki.CA{"client-ca-file": pki.Kubernetes, "requestheader-client-ca-file": pki.FrontProxy}
-
-// published is the part of the ConfigMap that the step needs.
-type published struct {
-	Metadata struct {
-		ResourceVersion string `json:"resourceVersion,omitempty"`
-	} `json:"metadata"`
-	Data map[string]string `json:"data"`
-}
 
 func (PublishedCAs) String() string { return "no former CA in the ConfigMap for extension API servers" }
 
@@ -56,12 +47,8 @@ func (p PublishedCAs) Do(ctx context.Context, h *host.Host) error {
 		if err != nil || len(patch.Data) == 0 {
 			return err
 		}
-		body, err := json.Marshal(patch)
-		if err != nil {
-			return err
-		}
-		_, err = h.API.Call(ctx, p.As, host.Call{Method: http.MethodPatch, Path: publishedCAs, ContentType: "application/merge-patch+json", Body: body})
-		if !host.IsConflict(err) {
+		_, err = h.API.Call(ctx, p.As, kube.Call{Method: http.MethodPatch, Path: publishedCAs, ContentType: "application/merge-patch+json", Body: patch.JSON()})
+		if !kube.IsConflict(err) {
 			return err
 		}
 	}
@@ -69,14 +56,14 @@ func (p PublishedCAs) Do(ctx context.Context, h *host.Host) error {
 }
 
 // difference returns the lists that have to be replaced.
-func (p PublishedCAs) difference(ctx context.Context, h *host.Host) (published, error) {
-	var have published
-	if err := step.GetObject(ctx, h, p.As, publishedCAs, &have); host.IsNotFound(err) {
-		return published{}, nil // API servers are about to create it
+func (p PublishedCAs) difference(ctx context.Context, h *host.Host) (kube.ConfigMap, error) {
+	var have kube.ConfigMap
+	if err := step.GetObject(ctx, h, p.As, publishedCAs, &have); kube.IsNotFound(err) {
+		return kube.ConfigMap{}, nil // API servers are about to create it
 	} else if err != nil {
 		return have, err
 	}
-	patch := published{Metadata: have.Metadata, Data: make(map[string]string)}
+	patch := kube.ConfigMap{Metadata: kube.Meta{ResourceVersion: have.Metadata.ResourceVersion}, Data: make(map[string]string)}
 	for key, ca := range publishedKeys {
 		trusted, err := os.ReadFile(h.Path(step.InPKI(ca.CertFile())))
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 // (k8s.io/apiserver/pkg/storage/etcd3, store.GuaranteedUpdate).
 type RetireKeys struct {
 	EncryptionKeys
-	As host.Credentials
+	As kube.Credentials
 }
 
 var _ = step.Declare[RetireKeys]("retire-keys", step.ReasonKeys)
@@ -43,7 +43,7 @@ func (r RetireKeys) Do(ctx context.Context, h *host.Host) error {
 
 // DoReporting is Do; it reports how many Secrets are written.
 func (r RetireKeys) DoReporting(ctx context.Context, h *host.Host, report func(string)) error {
-	api := h.WithAPI(host.RetryingAPI{API: h.API})
+	api := h.WithAPI(kube.RetryingAPI{API: h.API})
 	secrets, err := r.list(ctx, api)
 	if err != nil {
 		return fmt.Errorf("list Secrets: %w", err)
@@ -69,14 +69,14 @@ func (r RetireKeys) DoReporting(ctx context.Context, h *host.Host, report func(s
 
 // secret is the name of a Secret. Its content is read when it is written again.
 type secret struct {
-	Metadata struct{ Namespace, Name string }
+	Metadata kube.Meta
 }
 
 // secretsPage is how many Secrets the API server returns at once. Each has up to 1 MiB.
 const secretsPage = 50
 
 func (r RetireKeys) list(ctx context.Context, h *host.Host) ([]secret, error) {
-	return kube.List[secret](host.Reader(ctx, h.API, r.As), fmt.Sprintf("%s?limit=%d", kube.Secrets, secretsPage))
+	return kube.List[secret](kube.Reader(ctx, h.API, r.As), fmt.Sprintf("%s?limit=%d", kube.Secrets, secretsPage))
 }
 
 // rewrite writes a Secret as it is. The resourceVersion in it makes the API server refuse
@@ -84,14 +84,14 @@ func (r RetireKeys) list(ctx context.Context, h *host.Host) ([]secret, error) {
 func (r RetireKeys) rewrite(ctx context.Context, h *host.Host, s secret) error {
 	path := kube.Object(kube.Secrets, s.Metadata.Namespace, s.Metadata.Name)
 	for range step.ObjectTries {
-		object, err := h.API.Call(ctx, r.As, host.Call{Method: http.MethodGet, Path: path})
+		object, err := h.API.Call(ctx, r.As, kube.Call{Method: http.MethodGet, Path: path})
 		if err == nil {
-			_, err = h.API.Call(ctx, r.As, host.Call{Method: http.MethodPut, Path: path, ContentType: "application/json", Body: object})
+			_, err = h.API.Call(ctx, r.As, kube.Call{Method: http.MethodPut, Path: path, ContentType: "application/json", Body: object})
 		}
 		switch {
-		case host.IsNotFound(err):
+		case kube.IsNotFound(err):
 			return nil // deleted since it was listed
-		case !host.IsConflict(err):
+		case !kube.IsConflict(err):
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ package certstep
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 
@@ -19,7 +18,7 @@ import (
 // on another node at any time, and kubelets update the files of a mounted Secret when the
 // certificate is renewed.
 type TLSSecret struct {
-	As              host.Credentials
+	As              kube.Credentials
 	Namespace, Name string
 	Request         pki.Request
 	Issuer          string `json:",omitempty"` // as of Certificate
@@ -53,7 +52,7 @@ const (
 // about to expire, and its key.
 func (s TLSSecret) Done(ctx context.Context, h *host.Host) (bool, error) {
 	cert, key, ca, err := s.read(ctx, h)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return false, nil
 	}
 	return err == nil && pki.Matches(cert, key, ca, s.Request, h.Now()) == nil && pki.SignedBy(cert, ca, s.Issuer), err
@@ -81,12 +80,6 @@ func (s TLSSecret) Do(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(map[string]any{
-		"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": map[string]string{"namespace": s.Namespace, "name": s.Name},
-		"data": map[string][]byte{tlsCert: cert, tlsKey: key},
-	})
-	if err != nil {
-		return err
-	}
+	text := kube.Secret{Metadata: kube.Meta{Namespace: s.Namespace, Name: s.Name}, SecretType: "kubernetes.io/tls", Data: map[string][]byte{tlsCert: cert, tlsKey: key}}.JSON()
 	return step.Object{As: s.As, Path: s.Collection(), Name: s.Name, YAML: string(text)}.Do(ctx, h)
 }

@@ -4,7 +4,6 @@ package eviction
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/muster-project/muster/internal/kube"
 )
@@ -12,14 +11,14 @@ import (
 // Budget is the part of a PodDisruptionBudget (policy/v1) that explains why a
 // pod cannot be evicted.
 type Budget struct {
-	Metadata struct{ Namespace, Name string }
+	Metadata kube.Meta
 	Spec     struct {
-		Selector                   *Selector
+		Selector                   *kube.Selector
 		UnhealthyPodEvictionPolicy string
 	}
 	Status struct {
 		DisruptionsAllowed, CurrentHealthy, DesiredHealthy, ExpectedPods int
-		Conditions                                                       []struct{ Type, Status, Reason, Message string }
+		Conditions                                                       kube.Conditions
 	}
 }
 
@@ -92,33 +91,4 @@ func Protecting(budgets []Budget, p Pod) []Budget {
 		}
 	}
 	return all
-}
-
-// Selector is a metav1.LabelSelector: nil matches no object, an empty one matches all.
-type Selector struct {
-	MatchLabels      map[string]string
-	MatchExpressions []struct {
-		Key, Operator string
-		Values        []string
-	}
-}
-
-// Matches reports whether the selector selects an object with these labels.
-func (s *Selector) Matches(labels map[string]string) bool {
-	if s == nil {
-		return false
-	}
-	for key, want := range s.MatchLabels {
-		if have, ok := labels[key]; !ok || have != want {
-			return false
-		}
-	}
-	for _, e := range s.MatchExpressions {
-		have, ok := labels[e.Key]
-		in := ok && slices.Contains(e.Values, have)
-		if !map[string]bool{"In": in, "NotIn": !in, "Exists": ok, "DoesNotExist": !ok}[e.Operator] {
-			return false
-		}
-	}
-	return true
 }

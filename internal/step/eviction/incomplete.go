@@ -25,7 +25,7 @@ func ListIncomplete(get func(path string) ([]byte, error)) ([]Incomplete, error)
 	var all []Incomplete
 	for _, of := range []struct{ kind, collection string }{{"Deployment", kube.Deployments}, {"StatefulSet", kube.StatefulSets}} {
 		type scaled struct {
-			Metadata     struct{ Namespace, Name, DeletionTimestamp string }
+			Metadata     kube.Meta
 			Spec, Status struct{ Replicas int }
 		}
 		workloads, err := kube.List[scaled](get, of.collection)
@@ -33,7 +33,7 @@ func ListIncomplete(get func(path string) ([]byte, error)) ([]Incomplete, error)
 			return nil, fmt.Errorf("list the %ss: %w", of.kind, err)
 		}
 		for _, w := range workloads {
-			if m := w.Metadata; m.DeletionTimestamp == "" && w.Status.Replicas < w.Spec.Replicas {
+			if m := w.Metadata; !m.Deleting() && w.Status.Replicas < w.Spec.Replicas {
 				all = append(all, Incomplete{workload(of.kind, m.Namespace, m.Name), w.Status.Replicas, w.Spec.Replicas})
 			}
 		}

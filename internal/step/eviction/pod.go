@@ -10,20 +10,14 @@ package eviction
 import (
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Pod is the part of a Pod that matters when its node is drained.
 type Pod struct {
-	Metadata struct {
-		Namespace, Name, UID string
-		Labels, Annotations  map[string]string
-		DeletionTimestamp    string
-		OwnerReferences      []struct {
-			Kind, Name string
-			Controller bool
-		}
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		NodeName string
 		Volumes  []struct {
 			Name     string
@@ -32,7 +26,7 @@ type Pod struct {
 	}
 	Status struct {
 		Phase      string
-		Conditions []struct{ Type, Status string }
+		Conditions kube.Conditions
 	}
 }
 
@@ -90,7 +84,7 @@ func (p Pod) Leaves() bool {
 }
 
 // Ending reports whether the pod was deleted and is terminating.
-func (p Pod) Ending() bool { return p.Metadata.DeletionTimestamp != "" }
+func (p Pod) Ending() bool { return p.Metadata.Deleting() }
 
 // Ready reports whether the pod serves.
 func (p Pod) Ready() bool {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -27,7 +26,7 @@ import (
 // CurrentNameServers evicts the pods of CoreDNS on a node whose name servers have changed: a pod keeps those of its start.
 // The budget of CoreDNS lets only one pod go at a time.
 type CurrentNameServers struct {
-	As host.Credentials // of the kubelet, which may evict the pods of its node
+	As kube.Credentials // of the kubelet, which may evict the pods of its node
 }
 
 var _ = step.Declare[CurrentNameServers]("current-name-servers", step.Stays)
@@ -91,10 +90,7 @@ func (s CurrentNameServers) Do(ctx context.Context, h *host.Host) error {
 		if len(pods) == 0 {
 			return "", err
 		}
-		_, err = h.API.Call(ctx, s.As, host.Call{
-			Method: http.MethodPost, Path: kube.Object(kube.Pods, kube.System, pods[0]) + "/eviction", ContentType: "application/json",
-			Body: fmt.Appendf(nil, `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pods[0]),
-		})
+		_, err = h.API.Call(ctx, s.As, kube.Evict(kube.Meta{Namespace: kube.System, Name: pods[0]}))
 		if err != nil {
 			return err.Error(), nil
 		}

@@ -16,7 +16,7 @@ import (
 
 // Retired removes a unit that belongs to pods of the cluster, when these have ended on the host.
 type Retired struct {
-	As   host.Credentials // may list the pods of Node
+	As   kube.Credentials // may list the pods of Node
 	Node string
 	Unit string
 	Pods string // label selector, in the namespace kube-system
@@ -45,7 +45,7 @@ func (r Retired) Do(ctx context.Context, h *host.Host) error {
 	limited, cancel := context.WithTimeout(ctx, podsEnd)
 	defer cancel()
 	err := poll.Until(limited, func(ctx context.Context) (bool, error) {
-		pods, err := kube.List[struct{}](host.Reader(ctx, h.API, r.As), kube.In(kube.Pods, kube.System)+"?"+query.Encode())
+		pods, err := kube.List[struct{}](kube.Reader(ctx, h.API, r.As), kube.In(kube.Pods, kube.System)+"?"+query.Encode())
 		return err == nil && len(pods) == 0, err
 	})
 	if err != nil {

@@ -4,7 +4,6 @@ package manifeststep
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -27,10 +26,10 @@ const (
 )
 
 // recordedAddons returns the objects of all add-ons, in the order in which they were created.
-func recordedAddons(ctx context.Context, h *host.Host, as host.Credentials) (map[string][]string, error) {
+func recordedAddons(ctx context.Context, h *host.Host, as kube.Credentials) (map[string][]string, error) {
 	var record struct{ Data map[string]string }
 	err := step.GetObject(ctx, h, as, addonCollection+"/"+addonRecord, &record)
-	if err != nil && !host.IsNotFound(err) {
+	if err != nil && !kube.IsNotFound(err) {
 		return nil, err
 	}
 	all := make(map[string][]string)
@@ -41,16 +40,12 @@ func recordedAddons(ctx context.Context, h *host.Host, as host.Credentials) (map
 }
 
 // recordAddon replaces the list of an add-on; without objects it removes it.
-func recordAddon(ctx context.Context, h *host.Host, as host.Credentials, name string, objects []string) error {
-	record := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]string{"namespace": "kube-system", "name": addonRecord}}
+func recordAddon(ctx context.Context, h *host.Host, as kube.Credentials, name string, objects []string) error {
+	record := kube.ConfigMap{Metadata: kube.Meta{Namespace: kube.System, Name: addonRecord}}
 	if len(objects) > 0 {
-		record["data"] = map[string]string{name: strings.Join(objects, "\n") + "\n"}
+		record.Data = map[string]string{name: strings.Join(objects, "\n") + "\n"}
 	}
-	text, err := json.Marshal(record)
-	if err != nil {
-		return err
-	}
-	return step.Object{As: as, Path: addonCollection, Name: addonRecord, YAML: string(text), Manager: step.FieldManager + "-addon-" + name}.Do(ctx, h)
+	return step.Object{As: as, Path: addonCollection, Name: addonRecord, YAML: string(record.JSON()), Manager: step.FieldManager + "-addon-" + name}.Do(ctx, h)
 }
 
 // handedOver is the annotation with which an administrator lets muster overwrite an object.
@@ -59,7 +54,7 @@ const handedOver = "muster-project.github.io/handed-over"
 // AddonObjects records the objects of an add-on before they are created. It refuses objects that
 // another program has created: they would be overwritten, and deleted with the add-on.
 type AddonObjects struct {
-	As      host.Credentials
+	As      kube.Credentials
 	Addon   string
 	Objects []string // paths, in the order in which they are created
 }
@@ -111,18 +106,12 @@ func (a AddonObjects) Do(ctx context.Context, h *host.Host) error {
 func (a AddonObjects) foreign(ctx context.Context, h *host.Host, objects []string) ([]string, error) {
 	var found []string
 	for _, o := range objects {
-		var object struct {
-			Metadata struct {
-				apistep.Managers
-				Namespace   string
-				Annotations map[string]string
-			}
-		}
+		var object kube.Managed
 		err := step.GetObject(ctx, h, a.As, o, &object)
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			return nil, err
 		}
-		if err != nil || step.Collection(o) == "namespaces" || object.Metadata.HasMuster() || object.Metadata.Annotations[handedOver] == "true" {
+		if err != nil || step.Collection(o) == "namespaces" || object.Metadata.WrittenBy(step.FieldManager) || object.Metadata.Annotations[handedOver] == "true" {
 			continue
 		}
 		name := step.Collection(o) + "/" + path.Base(o)
@@ -137,7 +126,7 @@ func (a AddonObjects) foreign(ctx context.Context, h *host.Host, objects []strin
 // AddonPruned deletes the objects that an add-on no longer has. Those that hold data stay,
 // unless DeleteData is set.
 type AddonPruned struct {
-	As         host.Credentials
+	As         kube.Credentials
 	Addon      string
 	Objects    []string // that it has; none if it is switched off
 	DeleteData bool     `json:",omitempty"`
@@ -209,7 +198,7 @@ func (a AddonPruned) Do(ctx context.Context, h *host.Host) error {
 // AddonsOff deletes the objects of all add-ons that are switched off, also of those that this
 // version of muster does not have any more.
 type AddonsOff struct {
-	As host.Credentials
+	As kube.Credentials
 	On []string // add-ons that stay
 	// DeleteData are add-ons whose data is deleted, too.
 	DeleteData []string `json:",omitempty"`

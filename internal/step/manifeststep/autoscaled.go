@@ -37,20 +37,17 @@ func (m Manifest) withoutScaledReplicas(ctx context.Context, h *host.Host, o ste
 }
 
 func (m Manifest) autoscaled(ctx context.Context, h *host.Host, o step.Object) (bool, error) {
-	type entry struct{ Subresource string }
-	var live struct {
-		Metadata struct{ ManagedFields []entry }
-	}
-	if err := step.GetObject(ctx, h, o.As, o.URL(""), &live); err != nil && !host.IsNotFound(err) {
+	var live kube.Managed
+	if err := step.GetObject(ctx, h, o.As, o.URL(""), &live); err != nil && !kube.IsNotFound(err) {
 		return false, err
 	}
-	if !slices.Contains(live.Metadata.ManagedFields, entry{"scale"}) {
+	if !slices.ContainsFunc(live.Metadata.ManagedFields, func(w kube.Writer) bool { return w.Subresource == "scale" }) {
 		return false, nil
 	}
 	type target struct{ Kind, Name string }
 	type autoscaler struct {
 		Spec struct{ ScaleTargetRef target }
 	}
-	all, err := kube.List[autoscaler](host.Reader(ctx, h.API, o.As), kube.In(kube.Group("autoscaling/v2")+"/horizontalpodautoscalers", cmp.Or(m.Namespace, "default")))
+	all, err := kube.List[autoscaler](kube.Reader(ctx, h.API, o.As), kube.In(kube.Group("autoscaling/v2")+"/horizontalpodautoscalers", cmp.Or(m.Namespace, "default")))
 	return slices.ContainsFunc(all, func(a autoscaler) bool { return a.Spec.ScaleTargetRef == target{m.Kind, m.Name} }), err
 }

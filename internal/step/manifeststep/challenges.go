@@ -20,18 +20,18 @@ const (
 // releaseChallenges removes the finalizers of all Challenges, when their definition is deleted.
 // Only cert-manager's controller would, which no longer runs: the definition would stay
 // Terminating, and the add-on could not be installed again.
-func releaseChallenges(ctx context.Context, h *host.Host, as host.Credentials) error {
-	all, err := kube.List[kube.Any](host.Reader(ctx, h.API, as), challenges)
-	if err != nil && !host.IsNotFound(err) {
+func releaseChallenges(ctx context.Context, h *host.Host, as kube.Credentials) error {
+	all, err := kube.List[kube.Any](kube.Reader(ctx, h.API, as), challenges)
+	if err != nil && !kube.IsNotFound(err) {
 		return err
 	}
 	for _, c := range all {
-		_, err := h.API.Call(ctx, as, host.Call{
+		_, err := h.API.Call(ctx, as, kube.Call{
 			Method: http.MethodPatch, ContentType: "application/merge-patch+json",
 			Path: kube.Object(challenges, c.Metadata.Namespace, c.Metadata.Name),
 			Body: []byte(`{"metadata": {"finalizers": null}}`),
 		})
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			return fmt.Errorf("remove the finalizers of Challenge %s/%s: %w", c.Metadata.Namespace, c.Metadata.Name, err)
 		}
 	}

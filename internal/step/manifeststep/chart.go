@@ -22,7 +22,7 @@ import (
 
 // Chart installs or upgrades a release with the bundle's helm, and waits until it is ready.
 type Chart struct {
-	As              host.Credentials
+	As              kube.Credentials
 	Name, Namespace string
 	Archive         []byte        `json:",omitempty"`
 	Source          []string      `json:",omitempty"` // helm's arguments for a chart that it downloads
@@ -87,7 +87,7 @@ func (r revision) exists() bool { return r.number > 0 && r.status != "uninstalle
 
 func (c Chart) last(ctx context.Context, h *host.Host) (last revision, err error) {
 	selector := url.QueryEscape("owner=helm,status!=superseded,name=" + c.Name)
-	err = kube.Each(host.Reader(ctx, h.API, c.As), kube.In(kube.Secrets, c.Namespace)+"?labelSelector="+selector, func(s step.Labelled) {
+	err = kube.Each(kube.Reader(ctx, h.API, c.As), kube.In(kube.Secrets, c.Namespace)+"?labelSelector="+selector, func(s step.Labelled) {
 		labels := s.Metadata.Labels
 		if n, _ := strconv.Atoi(labels["version"]); n > last.number {
 			last = revision{n, s.Metadata.Name, labels["status"], labels[sumLabel], labels[revisionLabel] == labels["version"], last.deployed}
@@ -121,7 +121,7 @@ func (c Chart) Do(ctx context.Context, h *host.Host) error {
 
 // DoReporting implements Reporter.
 func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string)) error {
-	h = h.WithAPI(host.RetryingAPI{API: h.API})
+	h = h.WithAPI(kube.RetryingAPI{API: h.API})
 	last, err := c.unblock(ctx, h)
 	if err == nil && last.exists() {
 		err = c.updateDefinitions(ctx, h) // the dry run of keepsData needs the new kinds

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/objects"
 )
 
@@ -36,7 +37,7 @@ func (c Chart) keepsData(ctx context.Context, h *host.Host) error {
 	if err != nil {
 		return err
 	}
-	claims, err := DependentClaims(host.Reader(ctx, h.API, c.As))
+	claims, err := DependentClaims(kube.Reader(ctx, h.API, c.As))
 	for _, d := range claims {
 		if d.Release == c.release() {
 			data = append(data, Manifest{Kind: d.Kind, Name: d.Name})

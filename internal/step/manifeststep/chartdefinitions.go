@@ -38,15 +38,15 @@ func (c Chart) updateDefinitions(ctx context.Context, h *host.Host) error {
 			continue
 		}
 		definition := step.Object{As: c.As, Path: kube.Definitions, Name: o.Name, YAML: o.YAML, Manager: helmManager}
-		var live struct{ Metadata ownership }
+		var live struct{ Metadata kube.ManagedMeta }
 		err := step.GetObject(ctx, h, c.As, definition.URL(""), &live)
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			return err
 		}
 		_, group, _ := strings.Cut(o.Name, ".")
-		own := len(live.Metadata.ManagedFields) > 0 && !live.Metadata.shared(helmManager)
+		own := len(live.Metadata.ManagedFields) > 0 && !shared(live.Metadata, helmManager)
 		installed[group] = installed[group] || own
-		if own || host.IsNotFound(err) {
+		if own || kube.IsNotFound(err) {
 			byGroup[group] = append(byGroup[group], definition)
 		}
 	}

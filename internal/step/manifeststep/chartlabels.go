@@ -116,13 +116,12 @@ func (c Chart) labelNamespaces(ctx context.Context, h *host.Host, report func(st
 
 // createNamespace creates the release's namespace, or one that is an object of the chart, unless it exists.
 func (c Chart) createNamespace(ctx context.Context, h *host.Host, name string, inChart bool) error {
-	// Helm adopts an object only if it has this metadata (pkg/action/validate.go).
-	const ofRelease = ", labels: {app.kubernetes.io/managed-by: Helm}, annotations: {meta.helm.sh/release-name: %q, meta.helm.sh/release-namespace: %q}"
-	metadata := fmt.Sprintf("name: %q", name)
-	if inChart {
-		metadata += fmt.Sprintf(ofRelease, c.Name, c.Namespace)
+	meta := kube.Meta{Name: name}
+	if inChart { // Helm adopts an object only if it has this metadata (pkg/action/validate.go).
+		meta.Labels = map[string]string{"app.kubernetes.io/managed-by": "Helm"}
+		meta.Annotations = map[string]string{"meta.helm.sh/release-name": c.Name, "meta.helm.sh/release-namespace": c.Namespace}
 	}
-	namespace := step.Object{As: c.As, Path: kube.Namespaces, Name: name, Manager: helmManager, YAML: "{apiVersion: v1, kind: Namespace, metadata: {" + metadata + "}}"}
+	namespace := step.Object{As: c.As, Path: kube.Namespaces, Name: name, Manager: helmManager, YAML: string(kube.OnlyMeta("Namespace", meta))}
 	absent, err := isAbsent(ctx, h, namespace)
 	if err != nil || !absent || !inChart && name != c.Namespace {
 		return err

@@ -25,7 +25,7 @@ var addonClaims = kube.In(kube.Claims, kube.System)
 // Deployment that uses it are in kube-system, and have the name of the add-on. It is no Object,
 // because the API server refuses most changes of a claim: Do returns what to do instead.
 type AddonClaim struct {
-	As    host.Credentials
+	As    kube.Credentials
 	Addon string
 	// YAML is the claim as it is created. It is empty if the add-on is to run without one: Do then
 	// returns an error if there is one, as the add-on would lose its data.
@@ -74,7 +74,7 @@ func (a AddonClaim) Do(ctx context.Context, h *host.Host) error {
 	case a.growth(have) == 0:
 		return nil
 	}
-	_, err = h.API.Call(ctx, a.As, host.Call{
+	_, err = h.API.Call(ctx, a.As, kube.Call{
 		Method: http.MethodPatch, Path: a.Path(), ContentType: "application/merge-patch+json",
 		Body: fmt.Appendf(nil, `{"spec": {"resources": {"requests": {"storage": %q}}}}`, a.Size),
 	})
@@ -125,9 +125,9 @@ func (a AddonClaim) read(ctx context.Context, h *host.Host) (have *apistep.Claim
 
 // conflict returns why a claim cannot become the wanted one, or "".
 func (a AddonClaim) conflict(have *apistep.Claim) string {
-	class, deleted := have.Spec.StorageClassName, have.Metadata.DeletionTimestamp != ""
+	class, deleted := have.Spec.StorageClassName, have.Metadata.Deleting()
 	switch {
-	case a.YAML == "" && (deleted || !have.Metadata.HasMuster()):
+	case a.YAML == "" && (deleted || !have.Metadata.WrittenBy(step.FieldManager)):
 	case a.YAML == "":
 		return fmt.Sprintf("the add-on would no longer use its data in the claim kube-system/%s: write `storageClass: %s` into its options, or %s",
 			a.Addon, cmp.Or(class, catalogue.LocalPath), a.startOver())
@@ -148,7 +148,7 @@ func (a AddonClaim) noClass(ctx context.Context, h *host.Host, class string) (st
 	if a.YAML == "" {
 		return "", nil
 	}
-	classes, err := kube.List[kube.Any](host.Reader(ctx, h.API, a.As), kube.StorageClasses)
+	classes, err := kube.List[kube.Any](kube.Reader(ctx, h.API, a.As), kube.StorageClasses)
 	if err != nil {
 		return "", err
 	}
@@ -178,7 +178,7 @@ func (a AddonClaim) noNode(ctx context.Context, h *host.Host, have *apistep.Clai
 		return "", nil
 	}
 	_, err := apistep.GetNode(ctx, h, a.As, node)
-	if !host.IsNotFound(err) {
+	if !kube.IsNotFound(err) {
 		return "", err
 	}
 	return fmt.Sprintf("the volume is on %s, which is not in the cluster: %s", node, a.startOver()), nil

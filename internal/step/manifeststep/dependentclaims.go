@@ -34,25 +34,19 @@ func (d DependentClaim) ownedBy(m Manifest) bool {
 
 // owned is an object of any kind, with its owners.
 type owned struct {
-	Metadata struct {
-		ownership
-		Namespace, Name string
-		OwnerReferences []ownerReference
-	}
-	path string
+	Metadata kube.ManagedMeta
+	path     string
 }
-
-type ownerReference struct{ APIVersion, Kind, UID string }
 
 // ownerIndex finds the owners of objects. It lists each kind once.
 type ownerIndex struct {
 	get    kube.Get
-	byKind map[ownerReference]map[string]owned // by UID, below a reference without one
+	byKind map[kube.Owner]map[string]owned // by UID, below a reference without one
 }
 
 // find returns the object of a reference, and whether it exists.
-func (x ownerIndex) find(ref ownerReference) (owned, bool, error) {
-	kind := ownerReference{APIVersion: ref.APIVersion, Kind: ref.Kind}
+func (x ownerIndex) find(ref kube.Owner) (owned, bool, error) {
+	kind := kube.Owner{APIVersion: ref.APIVersion, Kind: ref.Kind}
 	if _, listed := x.byKind[kind]; !listed {
 		all, err := x.list(kind)
 		if err != nil {
@@ -64,7 +58,7 @@ func (x ownerIndex) find(ref ownerReference) (owned, bool, error) {
 	return o, exists, nil
 }
 
-func (x ownerIndex) list(kind ownerReference) (map[string]owned, error) {
+func (x ownerIndex) list(kind kube.Owner) (map[string]owned, error) {
 	group := kube.Group(kind.APIVersion)
 	served, err := kube.Read[resourceList](x.get, group)
 	resource, known := served.of(kind.Kind)
@@ -92,7 +86,7 @@ func DependentClaims(get kube.Get) ([]DependentClaim, error) {
 	if err != nil {
 		return nil, err
 	}
-	index := ownerIndex{get, map[ownerReference]map[string]owned{}}
+	index := ownerIndex{get, map[kube.Owner]map[string]owned{}}
 	var all []DependentClaim
 	for _, claim := range claims {
 		seen := map[string]bool{} // owners may form a cycle
@@ -124,5 +118,5 @@ func (t tracked) installs(o owned) (release string, own bool) {
 		return release, slices.Contains(t.Releases, release) && !strings.EqualFold(notes["helm.sh/resource-policy"], "keep")
 	}
 	created := slices.ContainsFunc(t.Created, func(p string) bool { return unversioned(p) == unversioned(o.path) })
-	return "", created && !holdsData(step.Collection(o.path)) && !o.Metadata.shared(manifestsRecord)
+	return "", created && !holdsData(step.Collection(o.path)) && !shared(o.Metadata, manifestsRecord)
 }

@@ -17,14 +17,11 @@ const poolAnnotation = "metallb.io/ip-allocated-from-pool"
 // freeAddresses removes the addresses that MetalLB has assigned from the status of Services, when
 // it is deleted: its controller may have ended before it has done so. With them, service proxies
 // would continue to redirect packets for these addresses, which other machines may have now.
-func freeAddresses(ctx context.Context, h *host.Host, as host.Credentials) error {
+func freeAddresses(ctx context.Context, h *host.Host, as kube.Credentials) error {
 	type service struct {
-		Metadata struct {
-			Namespace, Name string
-			Annotations     map[string]string
-		}
+		Metadata kube.Meta
 	}
-	services, err := kube.List[service](host.Reader(ctx, h.API, as), kube.Where(kube.Services, "spec.type=LoadBalancer"))
+	services, err := kube.List[service](kube.Reader(ctx, h.API, as), kube.Where(kube.Services, "spec.type=LoadBalancer"))
 	if err != nil {
 		return err
 	}
@@ -32,12 +29,12 @@ func freeAddresses(ctx context.Context, h *host.Host, as host.Credentials) error
 		if s.Metadata.Annotations[poolAnnotation] == "" {
 			continue
 		}
-		_, err := h.API.Call(ctx, as, host.Call{
+		_, err := h.API.Call(ctx, as, kube.Call{
 			Method: http.MethodPatch, ContentType: "application/merge-patch+json",
 			Path: kube.Object(kube.Services, s.Metadata.Namespace, s.Metadata.Name) + "/status",
 			Body: fmt.Appendf(nil, `{"metadata": {"annotations": {%q: null}}, "status": {"loadBalancer": null}}`, poolAnnotation),
 		})
-		if err != nil && !host.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) {
 			return fmt.Errorf("free the addresses of Service %s/%s: %w", s.Metadata.Namespace, s.Metadata.Name, err)
 		}
 	}

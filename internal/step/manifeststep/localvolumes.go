@@ -20,13 +20,13 @@ import (
 	"github.com/muster-project/muster/internal/text/prose"
 )
 
-func listVolumes(ctx context.Context, h *host.Host, as host.Credentials) ([]kube.Volume, error) {
-	return kube.List[kube.Volume](host.Reader(ctx, h.API, as), kube.Volumes)
+func listVolumes(ctx context.Context, h *host.Host, as kube.Credentials) ([]kube.Volume, error) {
+	return kube.List[kube.Volume](kube.Reader(ctx, h.API, as), kube.Volumes)
 }
 
 // NoLocalVolumes checks that nodes have no local volumes, which the cluster loses when their hosts leave it.
 type NoLocalVolumes struct {
-	As    host.Credentials
+	As    kube.Credentials
 	Nodes []string
 }
 
@@ -41,13 +41,13 @@ func (n NoLocalVolumes) Touches() []step.Touch { return nil }
 
 // Done reports whether there are none.
 func (n NoLocalVolumes) Done(ctx context.Context, h *host.Host) (bool, error) {
-	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Nodes...)
+	all, err := kube.PinnedVolumes(kube.Reader(ctx, h.API, n.As), n.Nodes...)
 	return err == nil && n.Refusal(all) == nil, err
 }
 
 // Do changes nothing: it returns an error with the volumes.
 func (n NoLocalVolumes) Do(ctx context.Context, h *host.Host) error {
-	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Nodes...)
+	all, err := kube.PinnedVolumes(kube.Reader(ctx, h.API, n.As), n.Nodes...)
 	return cmp.Or(err, n.Refusal(all))
 }
 
@@ -67,7 +67,7 @@ func (n NoLocalVolumes) Refusal(all []kube.PinnedVolume) error {
 // NoAddonClaims deletes the claims of add-ons whose local volumes were on a node that has left
 // the cluster, and waits until they are gone. The add-ons then get new ones.
 type NoAddonClaims struct {
-	As      host.Credentials
+	As      kube.Credentials
 	Node    string
 	Timeout time.Duration // for the pods of the node, which keep a claim until they are deleted
 }
@@ -104,7 +104,7 @@ func (n NoAddonClaims) Do(ctx context.Context, h *host.Host) error {
 
 // volumes returns those that are bound to such claims.
 func (n NoAddonClaims) volumes(ctx context.Context, h *host.Host) ([]kube.PinnedVolume, error) {
-	all, err := kube.PinnedVolumes(host.Reader(ctx, h.API, n.As), n.Node)
+	all, err := kube.PinnedVolumes(kube.Reader(ctx, h.API, n.As), n.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (n NoAddonClaims) volumes(ctx context.Context, h *host.Host) ([]kube.Pinned
 		if err != nil {
 			return nil, err
 		}
-		if c != nil && c.Metadata.HasMuster() {
+		if c != nil && c.Metadata.WrittenBy(step.FieldManager) {
 			found = append(found, v)
 		}
 	}
@@ -125,7 +125,7 @@ func (n NoAddonClaims) volumes(ctx context.Context, h *host.Host) ([]kube.Pinned
 }
 
 // discardVolume deletes the local-path volume of an object that is a claim, so that its data is not kept after the claim's deletion.
-func discardVolume(ctx context.Context, h *host.Host, as host.Credentials, object string) error {
+func discardVolume(ctx context.Context, h *host.Host, as kube.Credentials, object string) error {
 	if path.Dir(object) != addonClaims {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // Manifest applies an object of any kind, also of one that the step before has defined.
 type Manifest struct {
-	As         host.Credentials
+	As         kube.Credentials
 	APIVersion string
 	Kind       string
 	Namespace  string // empty for the default one, and for kinds without namespaces
@@ -64,7 +64,7 @@ func (m Manifest) Touches() []step.Touch { return nil }
 func (m Manifest) object(ctx context.Context, h *host.Host) (step.Object, error) {
 	path := kube.Group(m.APIVersion)
 	var served resourceList
-	if err := step.GetObject(ctx, h, m.As, path, &served); err != nil && !host.IsNotFound(err) {
+	if err := step.GetObject(ctx, h, m.As, path, &served); err != nil && !kube.IsNotFound(err) {
 		return step.Object{}, err
 	}
 	r, known := served.of(m.Kind)
@@ -109,7 +109,7 @@ func (m Manifest) Done(ctx context.Context, h *host.Host) (bool, error) {
 		return false, err
 	}
 	done, err := o.Done(ctx, h)
-	if host.IsNotFound(err) { // its namespace
+	if kube.IsNotFound(err) { // its namespace
 		return false, nil
 	}
 	if !done && err == nil && expires(o) {
@@ -131,7 +131,7 @@ func (m Manifest) Do(ctx context.Context, h *host.Host) error {
 		if err == nil {
 			err = o.Do(ctx, h)
 		}
-		if errors.Is(err, errUnknownKind) || host.IsNotFound(err) {
+		if errors.Is(err, errUnknownKind) || kube.IsNotFound(err) {
 			missing = err
 			return false, nil
 		}

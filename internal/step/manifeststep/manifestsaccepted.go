@@ -65,7 +65,7 @@ func (a ManifestsAccepted) refusal(ctx context.Context, h *host.Host) (string, e
 	for _, m := range a.Objects {
 		if err := m.try(ctx, h); isInvalid(err) {
 			return fmt.Sprintf("%s: %s: %v", m.File, m, err), nil
-		} else if _, answered := errors.AsType[*host.StatusError](err); err != nil && !answered {
+		} else if _, answered := errors.AsType[*kube.StatusError](err); err != nil && !answered {
 			return "", err
 		}
 	}
@@ -116,7 +116,7 @@ func (m Manifest) try(ctx context.Context, h *host.Host) error {
 
 // isInvalid reports whether the API server has refused an object itself. For an unknown field its code is 500.
 func isInvalid(err error) bool {
-	status, is := errors.AsType[*host.StatusError](err)
+	status, is := errors.AsType[*kube.StatusError](err)
 	return errors.Is(err, errUnknownKind) ||
 		is && (status.Code == http.StatusBadRequest || status.Code == http.StatusUnprocessableEntity || strings.Contains(status.Message, "typed patch object"))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 )
@@ -19,7 +20,7 @@ import (
 // ManifestsPruned deletes the objects and releases that the inventory has installed and no longer has. Volumes,
 // claims, namespaces and definitions of kinds stay, and a release with one of these is refused.
 type ManifestsPruned struct {
-	As       host.Credentials
+	As       kube.Credentials
 	Objects  []Manifest `json:",omitempty"` // that stay, without YAML
 	Releases []string   `json:",omitempty"` // that stay, as namespace/name
 	// Claims are those that may be deleted with their owners. The step refuses to delete any other one.
@@ -55,7 +56,7 @@ func (p ManifestsPruned) Deletes(all []DependentClaim) []DependentClaim {
 
 // keepsClaims returns an error if the step would delete a claim that is not in Claims.
 func (p ManifestsPruned) keepsClaims(ctx context.Context, h *host.Host) error {
-	all, err := DependentClaims(host.Reader(ctx, h.API, p.As))
+	all, err := DependentClaims(kube.Reader(ctx, h.API, p.As))
 	for _, d := range p.Deletes(all) {
 		if !slices.Contains(p.Claims, d) {
 			return fmt.Errorf("it would delete %s: add that to the inventory again, or run `muster apply` again to confirm the loss", d)
@@ -109,7 +110,7 @@ func (p ManifestsPruned) Do(ctx context.Context, h *host.Host) error {
 		}
 	}
 	for _, object := range slices.Backward(former.Created) {
-		if err := p.remove(ctx, h, object); err != nil && !host.IsNotFound(err) {
+		if err := p.remove(ctx, h, object); err != nil && !kube.IsNotFound(err) {
 			return fmt.Errorf("delete %s: %w", kubectlName(object), err)
 		}
 	}
@@ -132,11 +133,11 @@ const finalizerTimeout = 3 * time.Minute
 
 // remove deletes an object, and waits for that: its controller may be the next one.
 func (p ManifestsPruned) remove(ctx context.Context, h *host.Host, object string) error {
-	var o struct{ Metadata ownership }
-	if err := step.GetObject(ctx, h, p.As, object, &o); err != nil || holdsData(step.Collection(object)) || o.Metadata.shared(manifestsRecord) {
+	var o struct{ Metadata kube.ManagedMeta }
+	if err := step.GetObject(ctx, h, p.As, object, &o); err != nil || holdsData(step.Collection(object)) || shared(o.Metadata, manifestsRecord) {
 		return err
 	}
-	if _, err := h.API.Call(ctx, p.As, host.Call{Method: http.MethodDelete, Path: object + "?propagationPolicy=Background"}); err != nil { // also the pods of a Job
+	if _, err := h.API.Call(ctx, p.As, kube.Call{Method: http.MethodDelete, Path: object + "?propagationPolicy=Background"}); err != nil { // also the pods of a Job
 		return err
 	}
 	deleted := o.Metadata.UID
@@ -148,15 +149,8 @@ func (p ManifestsPruned) remove(ctx context.Context, h *host.Host, object string
 	})
 }
 
-// ownership is the part of an object's metadata that shows who manages it.
-type ownership struct {
-	UID           string
-	Annotations   map[string]string
-	ManagedFields []struct{ Manager, Operation, Subresource string }
-}
-
 // shared reports whether a client other than the manager applies the object too, or has created it again.
-func (o ownership) shared(manager string) bool {
+func shared(o kube.ManagedMeta, manager string) bool {
 	own := len(o.ManagedFields) == 0 // as an object with only a name has
 	for _, f := range o.ManagedFields {
 		if f.Manager == manager {

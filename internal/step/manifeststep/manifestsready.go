@@ -22,7 +22,7 @@ import (
 // ManifestsReady waits for those workloads of a file that a run has changed. One that fails later does not
 // hold up other runs.
 type ManifestsReady struct {
-	As      host.Credentials
+	As      kube.Credentials
 	File    string
 	Objects []Manifest // without YAML
 	Timeout time.Duration
@@ -59,7 +59,7 @@ func (m ManifestsReady) Do(ctx context.Context, h *host.Host) error {
 
 // DoReporting implements Reporter.
 func (m ManifestsReady) DoReporting(ctx context.Context, h *host.Host, report func(string)) error {
-	h = h.WithAPI(host.RetryingAPI{API: h.API})
+	h = h.WithAPI(kube.RetryingAPI{API: h.API})
 	pending, err := m.pending(ctx, h)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (m ManifestsReady) DoReporting(ctx context.Context, h *host.Host, report fu
 // waitsFor returns "" if a workload is ready, as `kubectl rollout status` judges it.
 func (m ManifestsReady) waitsFor(ctx context.Context, h *host.Host, object string) (string, error) {
 	var w struct {
-		Metadata struct{ Generation int64 }
+		Metadata kube.Meta
 		Spec     struct {
 			Replicas        int
 			Paused, Suspend bool
@@ -100,7 +100,7 @@ func (m ManifestsReady) waitsFor(ctx context.Context, h *host.Host, object strin
 	want, available := spec.Replicas+s.DesiredNumberScheduled, s.AvailableReplicas+s.NumberAvailable
 	updated := s.UpdatedReplicas + s.UpdatedNumberScheduled
 	switch {
-	case host.IsNotFound(err), spec.Paused, spec.Suspend, is("Complete"), kind == "apiservices" && is("Available"):
+	case kube.IsNotFound(err), spec.Paused, spec.Suspend, is("Complete"), kind == "apiservices" && is("Available"):
 		return "", nil
 	case err != nil:
 		return "", err
@@ -127,7 +127,7 @@ func (m ManifestsReady) reason(ctx context.Context, h *host.Host, object string)
 	var latest time.Time
 	clause := ""
 	warnings := kube.Where(kube.In(kube.Events, path.Base(path.Dir(path.Dir(object)))), "type=Warning")
-	_ = kube.Each(host.Reader(ctx, h.API, m.As), warnings, func(e event) { // the error stands without it
+	_ = kube.Each(kube.Reader(ctx, h.API, m.As), warnings, func(e event) { // the error stands without it
 		if at, about := cmp.Or(e.LastTimestamp, e.EventTime), e.InvolvedObject; at.After(latest) && strings.HasPrefix(about.Name+"-", path.Base(object)+"-") {
 			latest, clause = at, fmt.Sprintf("; the last warning was about the %s %s: %s", about.Kind, about.Name, e.Message)
 		}

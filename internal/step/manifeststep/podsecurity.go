@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
@@ -19,7 +18,7 @@ import (
 // PrivilegedNamespace labels a namespace so that Pod Security admits all its pods. A namespace that has chosen a
 // standard keeps it.
 type PrivilegedNamespace struct {
-	As     host.Credentials
+	As     kube.Credentials
 	Name   string
 	Reason string // the workload that needs it
 }
@@ -41,7 +40,7 @@ func (p PrivilegedNamespace) Describe(context.Context, *host.Host) string {
 func (p PrivilegedNamespace) Done(ctx context.Context, h *host.Host) (bool, error) {
 	var namespace kube.Any
 	err := step.GetObject(ctx, h, p.As, kube.Object(kube.Namespaces, "", p.Name), &namespace)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		return false, nil
 	}
 	_, chosen := namespace.Metadata.Labels[podsecurity.EnforceLabel]
@@ -53,16 +52,14 @@ func (p PrivilegedNamespace) Do(ctx context.Context, h *host.Host) error {
 	if chosen, err := p.Done(ctx, h); err != nil || chosen {
 		return err
 	}
-	_, err := h.API.Call(ctx, p.As, host.Call{
-		Method: http.MethodPatch, Path: kube.Object(kube.Namespaces, "", p.Name), ContentType: "application/merge-patch+json",
-		Body: fmt.Appendf(nil, `{"metadata": {"labels": {%q: "privileged"}}}`, podsecurity.EnforceLabel),
-	})
+	change := kube.PatchMeta{Labels: map[string]*string{podsecurity.EnforceLabel: new("privileged")}}
+	_, err := h.API.Call(ctx, p.As, kube.PatchOf(kube.Object(kube.Namespaces, "", p.Name), change))
 	return err
 }
 
 // PrivilegedFor returns the step that an object needs before it is created, and whether it needs one. namespace is
 // that of objects which name none.
-func PrivilegedFor(as host.Credentials, o objects.Object, namespace string) (PrivilegedNamespace, bool) {
+func PrivilegedFor(as kube.Credentials, o objects.Object, namespace string) (PrivilegedNamespace, bool) {
 	p := PrivilegedNamespace{As: as, Name: cmp.Or(o.Namespace, namespace), Reason: podsecurity.Reason(o.APIVersion, o.Kind, o.YAML)}
 	return p, p.Reason != "" && p.Name != kube.System
 }
@@ -70,7 +67,7 @@ func PrivilegedFor(as host.Credentials, o objects.Object, namespace string) (Pri
 // WorkloadsAdmitted labels the namespaces whose present workloads violate the baseline Pod Security Standard, so that
 // these keep running when the API servers begin to enforce it.
 type WorkloadsAdmitted struct {
-	As host.Credentials
+	As kube.Credentials
 	// Once records in the API that it has run, and never runs again. Otherwise whoever can create a Deployment whose pods
 	// are rejected would get the label with the next run. A cluster from an older backup lacks the record.
 	Once bool `json:",omitempty"`
@@ -79,9 +76,10 @@ type WorkloadsAdmitted struct {
 var _ = step.Declare[WorkloadsAdmitted]("workloads-admitted", step.Stays)
 
 // PodSecurityRecord returns the object that records that a cluster's workloads have been under a Pod Security Standard.
-func PodSecurityRecord(as host.Credentials) step.Object {
+func PodSecurityRecord(as kube.Credentials) step.Object {
 	const name = "muster-pod-security"
-	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: name, YAML: "{apiVersion: v1, kind: ConfigMap, metadata: {name: " + name + "}, data: {enforced: 'true'}}"}
+	record := kube.ConfigMap{Metadata: kube.Meta{Name: name}, Data: map[string]string{"enforced": "true"}}
+	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: name, YAML: string(record.JSON())}
 }
 
 func (w WorkloadsAdmitted) String() string {
@@ -95,7 +93,7 @@ func (w WorkloadsAdmitted) String() string {
 func (WorkloadsAdmitted) Touches() []step.Touch { return nil }
 
 func (w WorkloadsAdmitted) labels(ctx context.Context, h *host.Host) ([]PrivilegedNamespace, error) {
-	needs, err := podsecurity.Needs(host.Reader(ctx, h.API, w.As))
+	needs, err := podsecurity.Needs(kube.Reader(ctx, h.API, w.As))
 	var all []PrivilegedNamespace
 	for _, n := range needs {
 		all = append(all, PrivilegedNamespace{w.As, n.Namespace, n.Reason})

@@ -61,25 +61,26 @@ func (r trackedRecord) tracked() tracked {
 	return tracked{strings.Fields(d.Created), strings.Fields(d.Pending), strings.Fields(d.Releases), strings.Fields(d.Jobs)}
 }
 
-func readTracked(ctx context.Context, h *host.Host, as host.Credentials) (tracked, error) {
+func readTracked(ctx context.Context, h *host.Host, as kube.Credentials) (tracked, error) {
 	var record trackedRecord
 	err := step.GetObject(ctx, h, as, kube.SystemConfigMaps+"/"+manifestsRecord, &record)
-	if host.IsNotFound(err) {
+	if kube.IsNotFound(err) {
 		err = nil
 	}
 	return record.tracked(), err
 }
 
 // changeTracked is called by one task at a time.
-func changeTracked(ctx context.Context, h *host.Host, as host.Credentials, change func(*tracked)) error {
+func changeTracked(ctx context.Context, h *host.Host, as kube.Credentials, change func(*tracked)) error {
 	t, err := readTracked(ctx, h, as)
 	if err != nil {
 		return err
 	}
 	change(&t)
-	text := fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {created: %q, pending: %q, releases: %q, jobs: %q}}",
-		manifestsRecord, strings.Join(t.Created, "\n"), strings.Join(t.Pending, "\n"), strings.Join(t.Releases, "\n"), strings.Join(t.Jobs, "\n"))
-	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: text}.Do(ctx, h)
+	record := kube.ConfigMap{Metadata: kube.Meta{Name: manifestsRecord}, Data: map[string]string{
+		"created": strings.Join(t.Created, "\n"), "pending": strings.Join(t.Pending, "\n"), "releases": strings.Join(t.Releases, "\n"), "jobs": strings.Join(t.Jobs, "\n"),
+	}}
+	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: string(record.JSON())}.Do(ctx, h)
 }
 
 // track records an object that is about to be applied.

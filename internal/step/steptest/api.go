@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
-
 	"sigs.k8s.io/yaml"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // API is an API server in memory: it gets, creates and applies objects. Of
@@ -99,8 +99,8 @@ func (a *API) Set(path string, value any, field ...string) {
 	a.bump(a.objects[path])
 }
 
-// Call does one request; see host.API.
-func (a *API) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+// Call does one request; see kube.API.
+func (a *API) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.Fail != nil {
@@ -135,7 +135,7 @@ func (a *API) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, 
 		}
 	}
 	a.t.Errorf("the API does not know %s %s (%s)", c.Method, c.Path, c.ContentType)
-	return nil, &host.StatusError{Code: http.StatusMethodNotAllowed, Message: c.Method}
+	return nil, &kube.StatusError{Code: http.StatusMethodNotAllowed, Message: c.Method}
 }
 
 // listable are the collections that the API lists.
@@ -155,18 +155,18 @@ func (a *API) get(target *url.URL) ([]byte, error) {
 	if slices.Contains(listable, path.Base(target.Path)) {
 		return a.list(target)
 	}
-	return nil, &host.StatusError{Code: http.StatusNotFound, Message: target.Path + " not found"}
+	return nil, &kube.StatusError{Code: http.StatusNotFound, Message: target.Path + " not found"}
 }
 
-func (a *API) create(path string, c host.Call) ([]byte, error) {
+func (a *API) create(path string, c kube.Call) ([]byte, error) {
 	var fields map[string]any
 	if err := json.Unmarshal(c.Body, &fields); err != nil {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	meta, _ := fields["metadata"].(map[string]any)
 	path = fmt.Sprintf("%s/%v", path, meta["name"])
 	if _, taken := a.objects[path]; taken {
-		return nil, &host.StatusError{Code: http.StatusConflict, Message: path + " already exists"}
+		return nil, &kube.StatusError{Code: http.StatusConflict, Message: path + " already exists"}
 	}
 	o := &object{fields: fields, owners: map[string][]string{}}
 	a.objects[path] = o
@@ -178,15 +178,15 @@ func (a *API) create(path string, c host.Call) ([]byte, error) {
 func (a *API) overwrite(path string, body []byte) ([]byte, error) {
 	o := a.objects[path]
 	if o == nil {
-		return nil, &host.StatusError{Code: http.StatusNotFound, Message: path + " not found"}
+		return nil, &kube.StatusError{Code: http.StatusNotFound, Message: path + " not found"}
 	}
 	var fields map[string]any
 	if err := json.Unmarshal(body, &fields); err != nil {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	meta, _ := fields["metadata"].(map[string]any)
 	if fmt.Sprint(meta["resourceVersion"]) != fmt.Sprint(o.version) {
-		return nil, &host.StatusError{Code: http.StatusConflict, Message: path + " was changed in between"}
+		return nil, &kube.StatusError{Code: http.StatusConflict, Message: path + " was changed in between"}
 	}
 	delete(meta, "resourceVersion")
 	delete(meta, "managedFields")
@@ -200,16 +200,16 @@ func (a *API) merge(path string, body []byte) ([]byte, error) {
 	path = strings.TrimSuffix(path, "/status")
 	o := a.objects[path]
 	if o == nil {
-		return nil, &host.StatusError{Code: http.StatusNotFound, Message: path + " not found"}
+		return nil, &kube.StatusError{Code: http.StatusNotFound, Message: path + " not found"}
 	}
 	var patch map[string]any
 	if err := json.Unmarshal(body, &patch); err != nil {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	meta, _ := patch["metadata"].(map[string]any)
 	if v, ok := meta["resourceVersion"]; ok {
 		if fmt.Sprint(v) != fmt.Sprint(o.version) {
-			return nil, &host.StatusError{Code: http.StatusConflict, Message: path + " was changed in between"}
+			return nil, &kube.StatusError{Code: http.StatusConflict, Message: path + " was changed in between"}
 		}
 		delete(meta, "resourceVersion")
 	}
@@ -243,11 +243,11 @@ func (a *API) apply(target *url.URL, body []byte) ([]byte, error) {
 	query := target.Query()
 	manager := query.Get("fieldManager")
 	if manager == "" || query.Get("force") != "true" {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: "apply needs a manager and force"}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: "apply needs a manager and force"}
 	}
 	var wanted map[string]any
 	if err := yaml.Unmarshal(body, &wanted); err != nil {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	old := a.objects[target.Path]
 	next := old.clone()

@@ -14,7 +14,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // This file has what a cluster does with objects by itself: pods are evicted as
@@ -146,11 +146,11 @@ func (a *API) list(target *url.URL) ([]byte, error) {
 func (a *API) evict(at string, body []byte) ([]byte, error) {
 	var eviction struct{ DeleteOptions json.RawMessage }
 	if err := json.Unmarshal(body, &eviction); err != nil {
-		return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+		return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	pod := a.objects[at]
 	if pod == nil {
-		return nil, &host.StatusError{Code: http.StatusNotFound, Message: at + " not found"}
+		return nil, &kube.StatusError{Code: http.StatusNotFound, Message: at + " not found"}
 	}
 	var budgets []*object
 	for _, b := range a.collection("/apis/policy/v1/poddisruptionbudgets") {
@@ -164,7 +164,7 @@ func (a *API) evict(at string, body []byte) ([]byte, error) {
 		return []byte(`{"kind":"Status","status":"Failure","code":500,"message":"This pod has more than one PodDisruptionBudget, ` +
 			`which the eviction subresource does not support."}`), nil
 	case len(budgets) == 1 && fmt.Sprint(budgets[0].field("status", "disruptionsAllowed")) == "0":
-		return nil, &host.StatusError{
+		return nil, &kube.StatusError{
 			Code: http.StatusTooManyRequests, Message: "Cannot evict pod as it would violate the pod's disruption budget.",
 		}
 	}
@@ -195,16 +195,16 @@ func (a *API) replace(at string, pod *object) {
 func (a *API) remove(at string, options []byte) ([]byte, error) {
 	o := a.objects[at]
 	if o == nil {
-		return nil, &host.StatusError{Code: http.StatusNotFound, Message: at + " not found"}
+		return nil, &kube.StatusError{Code: http.StatusNotFound, Message: at + " not found"}
 	}
 	var want struct{ Preconditions struct{ UID string } }
 	if len(options) > 0 {
 		if err := json.Unmarshal(options, &want); err != nil {
-			return nil, &host.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
+			return nil, &kube.StatusError{Code: http.StatusBadRequest, Message: err.Error()}
 		}
 	}
 	if uid := want.Preconditions.UID; uid != "" && uid != o.field("metadata", "uid") {
-		return nil, &host.StatusError{Code: http.StatusConflict, Message: "the UID in the precondition does not match"}
+		return nil, &kube.StatusError{Code: http.StatusConflict, Message: "the UID in the precondition does not match"}
 	}
 	if _, ending := a.ends[at]; !ending {
 		grace, _ := o.field("spec", "terminationGracePeriodSeconds").(float64)

@@ -19,16 +19,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/poll"
 )
 
 // Server is a running control plane.
 type Server struct {
-	API host.API         // the client that hosts use
-	As  host.Credentials // of a member of system:masters
+	API kube.API         // the client that hosts use
+	As  kube.Credentials // of a member of system:masters
 
 	dir       string
 	port      uint16 // of the API server
@@ -57,7 +57,7 @@ func (s *Server) start() (err error) {
 	}
 	api, etcdURL, peerURL := addresses[0], "https://"+addresses[1].String(), "https://"+addresses[2].String()
 	s.API = &local.API{Path: filepath.Clean}
-	s.As = host.Credentials{Server: "https://" + api.String(), CA: s.path("ca.crt"), Cert: s.path("admin.crt"), Key: s.path("admin.key")}
+	s.As = kube.Credentials{Server: "https://" + api.String(), CA: s.path("ca.crt"), Cert: s.path("admin.crt"), Key: s.path("admin.key")}
 	if err := errors.Join(s.extractPrograms(), s.writeKeys(), s.Refuse(pki.Revoked{}), s.writeConfigs(etcdURL, peerURL)); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (s *Server) await(ctx context.Context, program, path string) error {
 	waiting, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	err := poll.Until(waiting, func(ctx context.Context) (bool, error) {
-		_, err := host.Reader(ctx, s.API, s.As)(path)
+		_, err := kube.Reader(ctx, s.API, s.As)(path)
 		return err == nil, nil
 	})
 	if err != nil && ctx.Err() == nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/store"
 	"github.com/muster-project/muster/inventory"
@@ -33,7 +34,7 @@ func fullPool(silent int) (*view, *workerpool.Record) {
 func (v *view) setReady(name string, ready bool) {
 	var n store.Node
 	if ready {
-		n.Status.Conditions = []store.Condition{{Type: "Ready", Status: "True"}}
+		n.Status.Conditions = kube.Conditions{{Type: "Ready", Status: "True"}}
 	}
 	v.nodes[name] = n
 }

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/hostconn"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/driver"
 	"github.com/muster-project/muster/internal/workerpool/installer"
@@ -111,7 +111,7 @@ func (p *pass) admit(ctx context.Context) (outdated bool) {
 		if !p.registered(m) {
 			continue
 		}
-		if err := p.Store.Admit(ctx, p.nodes[m.Name], p.kept(m)); host.IsConflict(err) {
+		if err := p.Store.Admit(ctx, p.nodes[m.Name], p.kept(m)); kube.IsConflict(err) {
 			outdated = true
 		} else if err != nil {
 			p.unadmitted[m.Name] = brief("update its Node: " + err.Error())

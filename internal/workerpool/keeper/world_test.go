@@ -21,7 +21,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/internal/agent/facts"
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/driver"
 	"github.com/muster-project/muster/internal/workerpool/installer"
@@ -169,13 +169,13 @@ func (w *world) records() workerpool.Records {
 func (w *world) record() workerpool.Record { return w.records().Pools["batch"] }
 
 func (w *world) patch(path, patch string) {
-	call := host.Call{Method: http.MethodPatch, Path: path, ContentType: "application/merge-patch+json", Body: []byte(patch)}
+	call := kube.Call{Method: http.MethodPatch, Path: path, ContentType: "application/merge-patch+json", Body: []byte(patch)}
 	_, err := w.store.API.Call(w.t.Context(), phases.Cluster{}.AsAdmin(), call)
 	must(w.t, err)
 }
 
 func (w *world) delete(path string) {
-	_, err := w.store.API.Call(w.t.Context(), phases.Cluster{}.AsAdmin(), host.Call{Method: http.MethodDelete, Path: path})
+	_, err := w.store.API.Call(w.t.Context(), phases.Cluster{}.AsAdmin(), kube.Call{Method: http.MethodDelete, Path: path})
 	must(w.t, err)
 }
 

@@ -17,16 +17,13 @@ import (
 
 // Node has the fields of a Node that muster-pools reads. The types of k8s.io/api would add several MB to its memory.
 type Node struct {
-	Metadata struct {
-		Name, ResourceVersion string
-		Annotations           map[string]string
-	}
-	Spec struct {
+	Metadata kube.Meta
+	Spec     struct {
 		Unschedulable bool
 		Taints        []Taint
 	}
 	Status struct {
-		Conditions      []Condition
+		Conditions      kube.Conditions
 		VolumesAttached []struct{}
 	}
 }
@@ -37,11 +34,8 @@ type Taint struct {
 	TimeAdded string `json:"timeAdded,omitempty"`
 }
 
-// Condition is one of a Node.
-type Condition struct{ Type, Status string }
-
 // Ready reports whether the node exists and is Ready.
-func (n Node) Ready() bool { return slices.Contains(n.Status.Conditions, Condition{"Ready", "True"}) }
+func (n Node) Ready() bool { return n.Status.Conditions.True("Ready") }
 
 // TakesPods reports whether the node is Ready, and has lost its startup taint.
 func (n Node) TakesPods() bool { return n.Ready() && !slices.ContainsFunc(n.Spec.Taints, isStartup) }
@@ -102,11 +96,8 @@ const (
 // is a reason to keep it. It fails if the node has changed since it was read.
 func (s Store) Admit(ctx context.Context, n Node, reason string) error {
 	var patch struct {
-		Metadata struct {
-			ResourceVersion string             `json:"resourceVersion"`
-			Annotations     map[string]*string `json:"annotations,omitempty"`
-		} `json:"metadata"`
-		Spec struct {
+		Metadata kube.PatchMeta `json:"metadata"`
+		Spec     struct {
 			Taints []Taint `json:"taints"`
 		} `json:"spec"`
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/eviction"
@@ -24,7 +25,7 @@ func (s Store) PodLoss(ctx context.Context, node string) (string, error) {
 	}
 	for _, p := range pods {
 		if stranded[p.String()] {
-			p.Metadata.DeletionTimestamp = ""
+			p.Metadata.DeletionTimestamp = time.Time{}
 		}
 		switch unmanaged, data := p.Loss(); {
 		case !p.Leaves():
@@ -43,7 +44,7 @@ func (s Store) PodLoss(ctx context.Context, node string) (string, error) {
 func (s Store) strandedPods(ctx context.Context, node string) (map[string]bool, error) {
 	type condition struct{ Type, Status, Reason string }
 	type pod struct {
-		Metadata struct{ Namespace, Name string }
+		Metadata kube.Meta
 		Status   struct{ Conditions []condition }
 	}
 	stranded := map[string]bool{}

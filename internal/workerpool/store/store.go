@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/workerpool"
@@ -20,17 +19,17 @@ import (
 
 // Store uses the API server of its own control plane.
 type Store struct {
-	API host.API
+	API kube.API
 	// Revision is that of this control plane.
 	Revision workerpool.RevisionID
 }
 
 func (s Store) get(ctx context.Context) kube.Get {
-	return host.Reader(ctx, s.API, phases.Cluster{}.AsAdmin())
+	return kube.Reader(ctx, s.API, phases.Cluster{}.AsAdmin())
 }
 
 func (s Store) send(ctx context.Context, method, path string, body []byte) error {
-	call := host.Call{Method: method, Path: path, ContentType: "application/json", Body: body}
+	call := kube.Call{Method: method, Path: path, ContentType: "application/json", Body: body}
 	if method == http.MethodPatch {
 		call.ContentType = "application/merge-patch+json"
 	}
@@ -82,7 +81,7 @@ func (s Store) Announce(ctx context.Context, all workerpool.Records) error {
 // Update changes the record of a pool, and returns all records. It calls change again if another client has written in between.
 func (s Store) Update(ctx context.Context, pool string, change func(*workerpool.Record) error) (all workerpool.Records, err error) {
 	err = poll.Until(ctx, func(ctx context.Context) (done bool, err error) {
-		if all, err = s.update(ctx, pool, change); host.IsConflict(err) {
+		if all, err = s.update(ctx, pool, change); kube.IsConflict(err) {
 			return false, nil
 		}
 		return true, err

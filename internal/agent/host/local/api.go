@@ -21,7 +21,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
 )
 
@@ -31,7 +30,7 @@ type API struct {
 	Path func(string) string
 
 	mu      sync.Mutex
-	clients map[host.Credentials]keyedClient
+	clients map[kube.Credentials]keyedClient
 }
 
 // keyedClient is a client with the content of its certificate file and that of its CAs. If one
@@ -44,8 +43,8 @@ type keyedClient struct {
 // maxAnswer is in bytes.
 const maxAnswer = 64 << 20
 
-// Call sends one request; see host.API.
-func (a *API) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+// Call sends one request; see kube.API.
+func (a *API) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	client, err := a.client(as)
 	if err != nil {
 		return nil, err
@@ -70,7 +69,7 @@ func (a *API) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byt
 
 // Stream sends one request and returns the body of its response, which may have no end, as
 // that of a watch.
-func (a *API) Stream(ctx context.Context, as host.Credentials, c host.Call) (io.ReadCloser, error) {
+func (a *API) Stream(ctx context.Context, as kube.Credentials, c kube.Call) (io.ReadCloser, error) {
 	client, err := a.client(as)
 	if err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func (a *API) Stream(ctx context.Context, as host.Credentials, c host.Call) (io.
 	return resp.Body, nil
 }
 
-func send(ctx context.Context, client *http.Client, as host.Credentials, c host.Call) (*http.Response, error) {
+func send(ctx context.Context, client *http.Client, as kube.Credentials, c kube.Call) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, c.Method, as.Server+c.Path, bytes.NewReader(c.Body))
 	if err != nil {
 		return nil, err
@@ -99,10 +98,10 @@ func send(ctx context.Context, client *http.Client, as host.Credentials, c host.
 	return client.Do(req)
 }
 
-func refusal(resp *http.Response, body []byte) *host.StatusError {
+func refusal(resp *http.Response, body []byte) *kube.StatusError {
 	// The API server sends seconds, never a date; without the header they are 0.
 	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-	return &host.StatusError{Code: resp.StatusCode, Message: message(body), RetryAfter: time.Duration(seconds) * time.Second}
+	return &kube.StatusError{Code: resp.StatusCode, Message: message(body), RetryAfter: time.Duration(seconds) * time.Second}
 }
 
 // message returns the text of a metav1.Status. If the body is the list of checks that
@@ -121,7 +120,7 @@ func message(body []byte) string {
 	return strings.TrimSpace(text.String())
 }
 
-func (a *API) client(as host.Credentials) (*http.Client, error) {
+func (a *API) client(as kube.Credentials) (*http.Client, error) {
 	cert, err := a.pem(as, as.Cert, "client-certificate-data")
 	if err != nil {
 		return nil, err
@@ -141,13 +140,13 @@ func (a *API) client(as host.Credentials) (*http.Client, error) {
 	}
 	c := keyedClient{string(cert), string(ca), &http.Client{Transport: transport, Timeout: 30 * time.Second}}
 	if a.clients == nil {
-		a.clients = make(map[host.Credentials]keyedClient)
+		a.clients = make(map[kube.Credentials]keyedClient)
 	}
 	a.clients[as] = c
 	return c.Client, nil
 }
 
-func (a *API) transport(as host.Credentials, cert, ca []byte) (*http.Transport, error) {
+func (a *API) transport(as kube.Credentials, cert, ca []byte) (*http.Transport, error) {
 	key, err := a.pem(as, as.Key, "client-key-data")
 	if err != nil {
 		return nil, err
@@ -168,7 +167,7 @@ func (a *API) transport(as host.Credentials, cert, ca []byte) (*http.Transport, 
 }
 
 // pem returns the content of a file or, if the credentials are in a kubeconfig, a field of its user.
-func (a *API) pem(as host.Credentials, file, field string) ([]byte, error) {
+func (a *API) pem(as kube.Credentials, file, field string) ([]byte, error) {
 	if as.Kubeconfig == "" {
 		return os.ReadFile(a.Path(file))
 	}

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/agent/host/local"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/steptest"
@@ -37,7 +37,7 @@ func certify(w *steptest.World, r pki.Request, cert, key string) {
 
 // server is an API server that insists on client certificates and answers
 // with who calls.
-func server(w *steptest.World, handle http.HandlerFunc) host.Credentials {
+func server(w *steptest.World, handle http.HandlerFunc) kube.Credentials {
 	w.T.Helper()
 	w.Clock = time.Now() // as TLS does
 	w.Upstream.NewCA(pki.Kubernetes)
@@ -55,7 +55,7 @@ func server(w *steptest.World, handle http.HandlerFunc) host.Credentials {
 	s.StartTLS()
 	w.T.Cleanup(s.Close)
 	certify(w, pki.Admin("anna"), "/admin.crt", "/admin.key")
-	return host.Credentials{Server: s.URL, CA: "/ca.crt", Cert: "/admin.crt", Key: "/admin.key"}
+	return kube.Credentials{Server: s.URL, CA: "/ca.crt", Cert: "/admin.crt", Key: "/admin.key"}
 }
 
 func whoCalls(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +69,7 @@ func TestAPICall(t *testing.T) {
 	api := &local.API{Path: w.Host.Path}
 	call := func() string {
 		t.Helper()
-		got, err := api.Call(t.Context(), as, host.Call{Method: http.MethodPatch, Path: "/api/v1/x?force=true", ContentType: "application/json", Body: []byte("{}")})
+		got, err := api.Call(t.Context(), as, kube.Call{Method: http.MethodPatch, Path: "/api/v1/x?force=true", ContentType: "application/json", Body: []byte("{}")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,12 +103,12 @@ func TestAPIStatus(t *testing.T) {
 	for path, want := range map[string]string{
 		"/status": "x already exists", "/text": "etcd is down", "/readyz": "[-]etcd failed: reason withheld\nreadyz check failed",
 	} {
-		_, err := api.Call(t.Context(), as, host.Call{Method: http.MethodGet, Path: path})
-		var status *host.StatusError
-		if !errors.As(err, &status) || *status != (host.StatusError{Code: 429, Message: want, RetryAfter: 3 * time.Second}) {
+		_, err := api.Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: path})
+		var status *kube.StatusError
+		if !errors.As(err, &status) || *status != (kube.StatusError{Code: 429, Message: want, RetryAfter: 3 * time.Second}) {
 			t.Errorf("%s: %v", path, err)
 		}
-		_, err = api.Stream(t.Context(), as, host.Call{Method: http.MethodGet, Path: path})
+		_, err = api.Stream(t.Context(), as, kube.Call{Method: http.MethodGet, Path: path})
 		if !errors.As(err, &status) || status.Message != want {
 			t.Errorf("stream %s: %v", path, err)
 		}
@@ -123,7 +123,7 @@ func TestAPIStream(t *testing.T) {
 		<-r.Context().Done()
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	stream, err := (&local.API{Path: w.Host.Path}).Stream(ctx, as, host.Call{Method: http.MethodGet, Path: "/watch"})
+	stream, err := (&local.API{Path: w.Host.Path}).Stream(ctx, as, kube.Call{Method: http.MethodGet, Path: "/watch"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,12 +146,12 @@ func TestAPICredentials(t *testing.T) {
 		w := steptest.New(t)
 		as := server(w, whoCalls)
 		w.Write(path, 0o600, "not PEM")
-		_, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, host.Call{Method: http.MethodGet, Path: "/"})
+		_, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: "/"})
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("broken %s: %v", path, err)
 		}
 		w.Remove(path)
-		if _, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, host.Call{Method: http.MethodGet, Path: "/"}); err == nil || !strings.Contains(err.Error(), path) {
+		if _, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: "/"}); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("without %s: %v", path, err)
 		}
 	}
@@ -164,7 +164,7 @@ func TestAPIOtherCA(t *testing.T) {
 	w.Upstream.NewCA(pki.Kubernetes)
 	certify(w, pki.Admin("anna"), as.Cert, as.Key)
 	var unknown x509.UnknownAuthorityError
-	if _, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, host.Call{Method: http.MethodGet, Path: "/"}); !errors.As(err, &unknown) {
+	if _, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: "/"}); !errors.As(err, &unknown) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -11,10 +11,8 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/muster-project/muster/internal/kube"
 )
@@ -67,62 +65,11 @@ func Path(api, namespace, resource string) string {
 // answer and no error if there is none.
 func Named(name string) url.Values { return url.Values{"fieldSelector": {"metadata.name=" + name}} }
 
-// Meta has the used fields of an object's metadata.
-type Meta struct {
-	Name, Namespace, UID string
-	Labels, Annotations  map[string]string
-	CreationTimestamp    time.Time
-	DeletionTimestamp    *time.Time // of a pod: when its grace period ends
-	Finalizers           []string
-	ManagedFields        []managed
-}
-
-// managed are the fields that one program has set
-// (https://kubernetes.io/docs/reference/using-api/server-side-apply/#managed-fields).
-type managed struct {
-	Manager  string
-	FieldsV1 struct {
-		Metadata struct {
-			Finalizers map[string]json.RawMessage `json:"f:finalizers"`
-		} `json:"f:metadata"`
-	}
-}
-
-// SetBy returns the program that has set a finalizer, as it names itself, or "".
-func (m Meta) SetBy(finalizer string) string {
-	for _, f := range m.ManagedFields {
-		if _, is := f.FieldsV1.Metadata.Finalizers[fmt.Sprintf("v:%q", finalizer)]; is {
-			return f.Manager
-		}
-	}
-	return ""
-}
-
-// String returns NAMESPACE/NAME, or the name of an object without a namespace.
-func (m Meta) String() string {
-	if m.Namespace == "" {
-		return m.Name
-	}
-	return m.Namespace + "/" + m.Name
-}
-
-// Condition is one condition of an object's status.
-type Condition struct{ Type, Status, Reason, Message string }
-
-// Of returns the condition of a type, or a zero one.
-func Of(all []Condition, kind string) Condition {
-	i := slices.IndexFunc(all, func(c Condition) bool { return c.Type == kind })
-	if i < 0 {
-		return Condition{}
-	}
-	return all[i]
-}
-
 // Warnings returns the warnings about objects of a kind in a namespace, or in all, by the
 // objects' NAMESPACE/NAME. The API server keeps them for an hour.
 func Warnings(ctx context.Context, from Getter, namespace, kind string) (map[string][]string, error) {
 	type event struct {
-		InvolvedObject  Meta
+		InvolvedObject  kube.Meta
 		Reason, Message string
 	}
 	events, err := List[event](ctx, from, kube.In(kube.Events, namespace), url.Values{"fieldSelector": {"type=Warning,involvedObject.kind=" + kind}})

@@ -2,11 +2,15 @@
 
 package objects
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/muster-project/muster/internal/kube"
+)
 
 // Pod has the used fields of a Pod.
 type Pod struct {
-	Metadata Meta
+	Metadata kube.ManagedMeta
 	Spec     struct {
 		NodeName                   string
 		HostNetwork                bool
@@ -15,7 +19,7 @@ type Pod struct {
 	}
 	Status struct {
 		Phase, Reason, Message, PodIP            string
-		Conditions                               []Condition
+		Conditions                               kube.Conditions
 		InitContainerStatuses, ContainerStatuses []Container
 	}
 }
@@ -63,7 +67,7 @@ func (c Container) Crashed() bool {
 }
 
 // Ready reports whether the pod is ready.
-func (p Pod) Ready() bool { return Of(p.Status.Conditions, "Ready").Status == "True" }
+func (p Pod) Ready() bool { return p.Status.Conditions.Of("Ready").Status == "True" }
 
 // Completed reports whether all containers have ended for good.
 func (p Pod) Completed() bool { return p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" }

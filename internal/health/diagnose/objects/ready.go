@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Cause is why a pod is not ready.
@@ -27,9 +29,9 @@ func (p Pod) NotReady(events []string) *Cause {
 }
 
 func (p Pod) notReady(events []string) Cause {
-	scheduled := Of(p.Status.Conditions, "PodScheduled")
+	scheduled := p.Status.Conditions.Of("PodScheduled")
 	switch {
-	case p.Metadata.DeletionTimestamp != nil:
+	case p.Metadata.Deleting():
 		return Cause{"it is being deleted", "if it stays, `muster diagnose stuck NAMESPACE` names the reason"}
 	case p.Status.Phase == "Succeeded":
 		return Cause{"it has completed", "a program that has exited serves no requests: run a long-running program, for example in a Deployment"}
@@ -49,7 +51,7 @@ func (p Pod) notReady(events []string) Cause {
 			return *cause
 		}
 	}
-	if gates := Of(p.Status.Conditions, "Ready"); gates.Reason == "ReadinessGatesNotReady" {
+	if gates := p.Status.Conditions.Of("Ready"); gates.Reason == "ReadinessGatesNotReady" {
 		return Cause{"it waits for a readiness gate" + after("", gates.Message), "start the program that sets this condition, such as the controller of a load balancer"}
 	}
 	if p.Spec.NodeName != "" && len(p.Status.ContainerStatuses) > 0 {
@@ -163,7 +165,7 @@ const noVolume = "create a PersistentVolume that fits the claim, or have the cla
 
 // unscheduled returns why the scheduler has no node for a pod. It leaves out what the scheduler
 // writes about preemption.
-func unscheduled(c Condition) Cause {
+func unscheduled(c kube.Condition) Cause {
 	message, _, _ := strings.Cut(c.Message, " preemption: ")
 	for _, o := range obstacles {
 		if strings.Contains(message, o.says) {

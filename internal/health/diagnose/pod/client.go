@@ -16,17 +16,17 @@ import (
 // client manages the objects of a test in the API.
 type client struct {
 	host *host.Host
-	as   host.Credentials
+	as   kube.Credentials
 }
 
 func (c client) createFrom(ctx context.Context, collection string, object []byte) error {
-	_, err := c.host.API.Call(ctx, c.as, host.Call{Method: http.MethodPost, Path: collection, ContentType: "application/json", Body: object})
+	_, err := c.host.API.Call(ctx, c.as, kube.Call{Method: http.MethodPost, Path: collection, ContentType: "application/json", Body: object})
 	return err
 }
 
 func (c client) remove(ctx context.Context, path string) error {
-	_, err := c.host.API.Call(ctx, c.as, host.Call{Method: http.MethodDelete, Path: path})
-	if err == nil || host.IsNotFound(err) {
+	_, err := c.host.API.Call(ctx, c.as, kube.Call{Method: http.MethodDelete, Path: path})
+	if err == nil || kube.IsNotFound(err) {
 		return nil
 	}
 	return fmt.Errorf("delete %s: %w", path, err)
@@ -35,7 +35,7 @@ func (c client) remove(ctx context.Context, path string) error {
 // sweep deletes the objects of control planes that were lost during a test. The slices of Services are
 // deleted with them, as they own these.
 func (c client) sweep(ctx context.Context, collection string) error {
-	all, err := kube.List[kube.Any](host.Reader(ctx, c.host.API, c.as), collection+"?labelSelector="+testLabel+"%3Dtrue")
+	all, err := kube.List[kube.Any](kube.Reader(ctx, c.host.API, c.as), collection+"?labelSelector="+testLabel+"%3Dtrue")
 	if err != nil {
 		return err
 	}

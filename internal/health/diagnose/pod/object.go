@@ -52,7 +52,7 @@ type Object struct {
 }
 
 // NewObject returns one that is not created yet.
-func NewObject(h *host.Host, as host.Credentials) *Object {
+func NewObject(h *host.Host, as kube.Credentials) *Object {
 	return &Object{client: client{h, as}, name: NewName()}
 }
 
@@ -84,9 +84,9 @@ func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, 
 // defaultPolicy returns the name of a NetworkPolicy that selects every pod of the namespace.
 func (o *Object) defaultPolicy(ctx context.Context) (string, error) {
 	policies, err := kube.List[struct {
-		Metadata objects.Meta
+		Metadata kube.Meta
 		Spec     struct{ PodSelector map[string]json.RawMessage }
-	}](host.Reader(ctx, o.host.API, o.as), kube.In(kube.NetworkPolicies, kube.System))
+	}](kube.Reader(ctx, o.host.API, o.as), kube.In(kube.NetworkPolicies, kube.System))
 	for _, p := range policies {
 		if len(p.Spec.PodSelector) == 0 {
 			return p.Metadata.Name, nil
@@ -97,7 +97,7 @@ func (o *Object) defaultPolicy(ctx context.Context) (string, error) {
 
 // podState has the fields of a test pod that show how far it has started.
 type podState struct {
-	Metadata struct{ UID string }
+	Metadata kube.Meta
 	Spec     struct {
 		Containers []struct{ Image, ImagePullPolicy string }
 	}
@@ -140,7 +140,7 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 	waitsFor := ""
 	// The pause is fixed. That of package poll grows with the load, which the start of the pod itself causes.
 	for begun := time.Now(); poll.Sleep(limited, 150*time.Millisecond+time.Since(begun)/50); {
-		p, err := kube.Read[podState](host.Reader(limited, o.host.API, o.as), podsPath+"/"+o.name)
+		p, err := kube.Read[podState](kube.Reader(limited, o.host.API, o.as), podsPath+"/"+o.name)
 		if err != nil {
 			waitsFor = cmp.Or(waitsFor, err.Error())
 			continue
@@ -163,7 +163,7 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 // lastWarning returns the message of the pod's last Warning Event, or "".
 func (o *Object) lastWarning(ctx context.Context) string {
 	path := kube.Where(kube.In(kube.Events, kube.System), "type=Warning,involvedObject.name="+o.name)
-	events, _ := kube.List[struct{ Message string }](host.Reader(ctx, o.host.API, o.as), path) // they only add a reason
+	events, _ := kube.List[struct{ Message string }](kube.Reader(ctx, o.host.API, o.as), path) // they only add a reason
 	if len(events) == 0 {
 		return ""
 	}
@@ -177,7 +177,7 @@ func (o *Object) readLog(ctx context.Context) *diagnose.Finding {
 	var text []byte
 	begun := time.Now()
 	err := poll.Until(ctx, func(ctx context.Context) (done bool, err error) {
-		text, err = host.Reader(ctx, o.host.API, o.as)(podsPath + "/" + o.name + "/log?container=test")
+		text, err = kube.Reader(ctx, o.host.API, o.as)(podsPath + "/" + o.name + "/log?container=test")
 		return len(text) > 0 || time.Since(begun) > outputTime, err
 	})
 	switch {

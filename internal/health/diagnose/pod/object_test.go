@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/pod"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // podAPI has one NetworkPolicy, and gives a status to the pod that is created.
@@ -23,7 +24,7 @@ type podAPI struct {
 	refusal               error
 }
 
-func (a podAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (a podAPI) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	switch {
 	case c.Method == http.MethodPost:
 		return nil, cmp.Or(a.refusal, json.Unmarshal(c.Body, &struct{}{}))
@@ -48,11 +49,11 @@ func TestObject(t *testing.T) {
 		"no network":   {podAPI{status: `{"phase": "Pending"}`}, "pod-sandbox: no pod starts here: calico failed"},
 		"full node":    {podAPI{status: `{"phase": "Failed", "reason": "OutOfpods", "message": "full"}`}, "pods-untested: no pod was tried: full"},
 		"rejected":     {podAPI{status: `{"phase": "Failed", "reason": "Evicted", "message": "DiskPressure"}`}, "pod-sandbox: the test pod has failed: Evicted: DiskPressure"},
-		"admission":    {podAPI{refusal: &host.StatusError{Code: 403}}, "pods-untested"},
+		"admission":    {podAPI{refusal: &kube.StatusError{Code: 403}}, "pods-untested"},
 		"default deny": {podAPI{selector: "{}", status: running}, "pods-untested: no pod was tried: the NetworkPolicy deny"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, err := pod.NewObject(&host.Host{API: c.api}, host.Credentials{}).Create(t.Context(), "w-1", "pause")
+			p, err := pod.NewObject(&host.Host{API: c.api}, kube.Credentials{}).Create(t.Context(), "w-1", "pause")
 			got := fmt.Sprint(p.UID, " ", p.Addresses)
 			if f := cmp.Or(p.Finding, p.Log); f != nil {
 				got = string(f.Fault) + ": " + f.Says
@@ -67,7 +68,7 @@ func TestObject(t *testing.T) {
 // slowAPI has a pod that starts late, and no warnings.
 type slowAPI struct{ runsFrom time.Time }
 
-func (a slowAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (a slowAPI) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	switch {
 	case strings.Contains(c.Path, "/events"):
 		return []byte("{}"), nil
@@ -80,7 +81,7 @@ func (a slowAPI) Call(ctx context.Context, as host.Credentials, c host.Call) ([]
 func TestStartTimeout(t *testing.T) {
 	for timeout, starts := range map[time.Duration]bool{0: false, 3 * time.Minute: true} {
 		synctest.Test(t, func(t *testing.T) {
-			object := pod.NewObject(&host.Host{API: slowAPI{time.Now().Add(2 * time.Minute)}}, host.Credentials{})
+			object := pod.NewObject(&host.Host{API: slowAPI{time.Now().Add(2 * time.Minute)}}, kube.Credentials{})
 			object.StartTimeout = timeout
 			if p, err := object.Create(t.Context(), "w-1", "pause"); err != nil || (p.Finding == nil) != starts {
 				t.Errorf("with %s: got %+v, %v", timeout, p.Finding, err)

@@ -33,7 +33,7 @@ type Service struct {
 }
 
 // CreateService creates a Service for test pods. Close deletes it, and what there is of it after an error.
-func CreateService(ctx context.Context, h *host.Host, as host.Credentials, spec connectivity.ServiceSpec) (*Service, connectivity.Service, error) {
+func CreateService(ctx context.Context, h *host.Host, as kube.Credentials, spec connectivity.ServiceSpec) (*Service, connectivity.Service, error) {
 	s := &Service{client: client{h, as}, name: NewName()}
 	created, err := s.create(ctx, spec)
 	return s, created, err
@@ -49,15 +49,13 @@ func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (
 	if wanted.ForDNS {
 		return s.createForDNS(ctx)
 	}
-	ports := []any{
-		map[string]any{"name": "echo", "protocol": "TCP", "port": connectivity.EchoPort},
-		map[string]any{"name": "discard", "protocol": "TCP", "port": connectivity.DiscardPort},
-	}
-	spec := map[string]any{"type": "NodePort", "ipFamilyPolicy": "PreferDualStack", "ports": ports}
+	ports := []port{{"echo", "TCP", connectivity.EchoPort}, {"discard", "TCP", connectivity.DiscardPort}}
+	service := serviceObject{Type: kube.Type{APIVersion: "v1", Kind: "Service"}, Metadata: s.meta(s.name)}
+	service.Spec.Type, service.Spec.IPFamilyPolicy, service.Spec.Ports = "NodePort", "PreferDualStack", ports
 	if wanted.Headless {
-		spec["type"], spec["clusterIP"] = "ClusterIP", "None"
+		service.Spec.Type, service.Spec.ClusterIP = "ClusterIP", "None"
 	}
-	answer, err := s.post(ctx, servicesPath, map[string]any{"apiVersion": "v1", "kind": "Service", "metadata": s.meta(s.name), "spec": spec})
+	answer, err := s.post(ctx, servicesPath, service)
 	if err != nil {
 		return connectivity.Service{}, err
 	}
@@ -65,15 +63,14 @@ func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (
 	if err != nil {
 		return connectivity.Service{}, err
 	}
-	owner := map[string]any{"apiVersion": "v1", "kind": "Service", "name": s.name, "uid": uid}
+	owner := kube.Owner{APIVersion: "v1", Kind: "Service", Name: s.name, UID: uid}
 	for kind, list := range byFamily(wanted) {
 		name := s.name + "-" + strings.ToLower(kind)
 		meta := s.meta(name)
-		meta["ownerReferences"] = []any{owner}
+		meta.OwnerReferences = []kube.Owner{owner}
 		s.slices = append(s.slices, name)
-		if _, err := s.post(ctx, slicesPath, map[string]any{
-			"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": meta, "addressType": kind, "endpoints": list, "ports": ports,
-		}); err != nil {
+		slice := sliceObject{kube.Type{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"}, meta, kind, list, ports}
+		if _, err := s.post(ctx, slicesPath, slice); err != nil {
 			return connectivity.Service{}, err
 		}
 	}
@@ -83,7 +80,7 @@ func (s *Service) create(ctx context.Context, wanted connectivity.ServiceSpec) (
 // readService returns a Service with its UID from the API server's answer.
 func readService(answer []byte) (s connectivity.Service, uid string, err error) {
 	var created struct {
-		Metadata struct{ Name, UID string }
+		Metadata kube.Meta
 		Spec     struct {
 			ClusterIPs []string // "None" if it is headless
 			Ports      []struct{ Port, NodePort uint16 }
@@ -108,6 +105,31 @@ func readService(answer []byte) (s connectivity.Service, uid string, err error) 
 	return s, created.Metadata.UID, nil
 }
 
+type serviceObject struct {
+	kube.Type
+	Metadata kube.Meta `json:"metadata"`
+	Spec     struct {
+		Type           string `json:"type"`
+		IPFamilyPolicy string `json:"ipFamilyPolicy"`
+		ClusterIP      string `json:"clusterIP,omitempty"`
+		Ports          []port `json:"ports"`
+	} `json:"spec"`
+}
+
+type sliceObject struct {
+	kube.Type
+	Metadata    kube.Meta  `json:"metadata"`
+	AddressType string     `json:"addressType"`
+	Endpoints   []endpoint `json:"endpoints"`
+	Ports       []port     `json:"ports"`
+}
+
+type port struct {
+	Name     string `json:"name"`
+	Protocol string `json:"protocol"`
+	Port     uint16 `json:"port"`
+}
+
 // endpoint is an entry of an EndpointSlice.
 type endpoint struct {
 	Addresses  []netip.Addr    `json:"addresses"`
@@ -128,8 +150,8 @@ func byFamily(spec connectivity.ServiceSpec) map[string][]endpoint {
 	return all
 }
 
-func (s *Service) meta(name string) map[string]any {
-	return map[string]any{"name": name, "labels": map[string]string{
+func (s *Service) meta(name string) kube.Meta {
+	return kube.Meta{Name: name, Labels: map[string]string{
 		testLabel: "true", "kubernetes.io/service-name": s.name, "endpointslice.kubernetes.io/managed-by": "muster",
 	}}
 }
@@ -139,7 +161,7 @@ func (s *Service) post(ctx context.Context, path string, object any) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	answer, err := s.host.API.Call(ctx, s.as, host.Call{Method: http.MethodPost, Path: path, ContentType: "application/json", Body: body})
+	answer, err := s.host.API.Call(ctx, s.as, kube.Call{Method: http.MethodPost, Path: path, ContentType: "application/json", Body: body})
 	if err != nil {
 		return nil, fmt.Errorf("create an object at %s: %w", path, err)
 	}

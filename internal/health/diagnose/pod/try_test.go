@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/diagnose/pod"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
@@ -50,7 +50,7 @@ func tryAll(t *testing.T, p *pod.Pod, own netip.Addr) {
 // assigning adds to a new Service what the API server assigns.
 type assigning struct{ *steptest.API }
 
-func (a assigning) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (a assigning) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	if c.Method == http.MethodPost && strings.HasSuffix(c.Path, "/services") {
 		c.Body = []byte(strings.NewReplacer(`"type":`, `"clusterIPs": ["10.96.0.77", "2001:db8:2::77"], "type":`, `"port":7`, `"port":7, "nodePort": 30123`, `"port":9`, `"port":9, "nodePort": 30124`).Replace(string(c.Body)))
 	}
@@ -63,13 +63,13 @@ func TestService(t *testing.T) {
 	w.Host.API = assigning{w.API}
 	for name, created := range map[string]time.Time{"muster-test-lost": w.Clock.Add(-2 * time.Hour), "muster-test-other": w.Clock.Add(-time.Minute)} {
 		body := fmt.Sprintf(`{"metadata": {"name": %q, "creationTimestamp": %q}}`, name, created.Format(time.RFC3339))
-		if _, err := w.API.Call(t.Context(), host.Credentials{}, host.Call{Method: http.MethodPost, Path: services, Body: []byte(body)}); err != nil {
+		if _, err := w.API.Call(t.Context(), kube.Credentials{}, kube.Call{Method: http.MethodPost, Path: services, Body: []byte(body)}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	endpoints := []netip.Addr{netip.MustParseAddr("10.244.1.7"), netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr("10.244.2.7")}
 	spec := connectivity.ServiceSpec{Endpoints: endpoints, Nodes: map[netip.Addr]string{endpoints[0]: "w-1", endpoints[1]: "w-1", endpoints[2]: "w-2"}}
-	s, created, err := pod.CreateService(t.Context(), w.Host, host.Credentials{}, spec)
+	s, created, err := pod.CreateService(t.Context(), w.Host, kube.Credentials{}, spec)
 	if got := fmt.Sprint(created, err); got != "{"+s.Name()+" [10.96.0.77 2001:db8:2::77] 30123 30124} <nil>" {
 		t.Fatalf("created %s", got)
 	}

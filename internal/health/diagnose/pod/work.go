@@ -47,7 +47,7 @@ const retryTime = 15 * time.Second
 // TryWork does through the API what users do, and returns what fails. A pod has to pass admission, a
 // ReplicaSet and a Deployment without replicas have to be stored and seen by their controllers, and the scheduler has to bind a
 // pod, or find that no node has room for it. No container runs, and the objects are deleted.
-func TryWork(ctx context.Context, h *host.Host, as host.Credentials) []diagnose.Finding {
+func TryWork(ctx context.Context, h *host.Host, as kube.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
 	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod, NewName()); err != nil && !denied(err) {
@@ -85,7 +85,7 @@ func (w work) create(ctx context.Context, collection, object, name string) error
 
 // denied reports whether an error is the decision of a webhook, an admission policy or a quota.
 func denied(err error) bool {
-	status, ok := errors.AsType[*host.StatusError](err)
+	status, ok := errors.AsType[*kube.StatusError](err)
 	return ok && (status.Code == http.StatusBadRequest || status.Code == http.StatusForbidden || status.Code == http.StatusUnprocessableEntity)
 }
 
@@ -134,7 +134,7 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 			Conditions         []struct{ Reason, Message string }
 		}
 	}
-	object, err := kube.Read[acted](host.Reader(ctx, w.host.API, w.as), a.collection+"/"+name)
+	object, err := kube.Read[acted](kube.Reader(ctx, w.host.API, w.as), a.collection+"/"+name)
 	switch {
 	case err != nil:
 		return err.Error()
@@ -158,7 +158,7 @@ func (w work) deniesAdmins(ctx context.Context) bool {
 	const review = `{"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
 "spec": {"groups": ["` + pki.GroupAdmins + `"], "resourceAttributes": {"verb": "*", "group": "*", "resource": "*"}}}`
 	var answer struct{ Status *struct{ Allowed bool } }
-	body, err := w.host.API.Call(ctx, w.as, host.Call{
+	body, err := w.host.API.Call(ctx, w.as, kube.Call{
 		Method: http.MethodPost, Path: kube.Group("authorization.k8s.io/v1") + "/subjectaccessreviews", ContentType: "application/json", Body: []byte(review),
 	})
 	// Without this API no log can be read, which is a finding of its own.

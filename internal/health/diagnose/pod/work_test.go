@@ -15,17 +15,18 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose/pod"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // workAPI refuses to create objects whose path has one text, and gives no status to those with another.
 type workAPI struct {
 	refuses, idle string
 	unschedulable string // the scheduler's reason
-	refusal       host.StatusError
+	refusal       kube.StatusError
 	objects       map[string]bool
 }
 
-func (a workAPI) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (a workAPI) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	has := func(text string) bool { return text != "" && strings.Contains(c.Path, text) }
 	switch {
 	case has("subjectaccessreviews"):
@@ -53,10 +54,10 @@ func TestTryWork(t *testing.T) {
 		want []string
 	}{
 		"healthy":          {},
-		"policy for users": {workAPI{refuses: "default", refusal: host.StatusError{Code: 403}}, nil},
-		"policy for all":   {workAPI{refuses: "pods", refusal: host.StatusError{Code: 400}}, []string{"work-untested"}},
-		"dead webhook":     {workAPI{refuses: "pods", refusal: host.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
-		"no writes":        {workAPI{refuses: "kube-system", refusal: host.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
+		"policy for users": {workAPI{refuses: "default", refusal: kube.StatusError{Code: 403}}, nil},
+		"policy for all":   {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 400}}, []string{"work-untested"}},
+		"dead webhook":     {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
+		"no writes":        {workAPI{refuses: "kube-system", refusal: kube.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
 		"no admins":        {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
 		"full nodes":       {workAPI{unschedulable: "0/3 nodes are available: 3 Too many pods."}, nil},
 		"no node allowed":  {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle"}},
@@ -66,7 +67,7 @@ func TestTryWork(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c.api.objects = map[string]bool{}
 			var got []string
-			for _, f := range pod.TryWork(t.Context(), &host.Host{API: c.api, Now: time.Now}, host.Credentials{}) {
+			for _, f := range pod.TryWork(t.Context(), &host.Host{API: c.api, Now: time.Now}, kube.Credentials{}) {
 				got = append(got, string(f.Fault))
 			}
 			if !slices.Equal(got, c.want) || len(c.api.objects) > 0 {
@@ -89,11 +90,11 @@ type createdPod struct {
 	at   time.Time
 }
 
-func (s *slowScheduler) Call(ctx context.Context, as host.Credentials, c host.Call) ([]byte, error) {
+func (s *slowScheduler) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	_, name, isPod := strings.Cut(c.Path, "/kube-system/pods")
 	switch {
 	case isPod && c.Method == http.MethodPost && s.quota > 0 && len(s.created) >= s.quota:
-		return nil, &host.StatusError{Code: http.StatusForbidden}
+		return nil, &kube.StatusError{Code: http.StatusForbidden}
 	case isPod && c.Method == http.MethodPost:
 		s.created = append(s.created, createdPod{string(c.Body), time.Now()})
 	case isPod && c.Method == http.MethodGet:
@@ -122,7 +123,7 @@ func TestTryWorkSlowScheduler(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c.api.objects = map[string]bool{}
-			found := pod.TryWork(t.Context(), &host.Host{API: &c.api, Now: time.Now}, host.Credentials{})
+			found := pod.TryWork(t.Context(), &host.Host{API: &c.api, Now: time.Now}, kube.Credentials{})
 			if idle := len(found) > 0; idle != c.idle || len(c.api.created) != c.pods || len(c.api.objects) > 0 {
 				t.Errorf("%s: found %v with %d pods, want idle %t with %d; left %v", name, found, len(c.api.created), c.idle, c.pods, c.api.objects)
 			}

@@ -12,17 +12,16 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step/eviction"
 )
 
 // workload has the used fields of a Deployment, StatefulSet or DaemonSet.
 type workload struct {
-	Metadata objects.Meta
+	Metadata kube.Meta
 	Spec     struct {
 		Replicas *int
-		Template struct{ Metadata objects.Meta }
+		Template struct{ Metadata kube.Meta }
 	}
-	Status struct{ Conditions []objects.Condition }
+	Status struct{ Conditions kube.Conditions }
 	kind   string
 }
 
@@ -57,7 +56,7 @@ func (v *view) backends(ctx context.Context) (State, string) {
 	var first *objects.Cause
 	for _, p := range v.pods {
 		cause := p.NotReady(v.warnings[p.Metadata.String()])
-		if p.Metadata.DeletionTimestamp != nil {
+		if p.Metadata.Deleting() {
 			ending++
 		} else if cause == nil {
 			ready++
@@ -96,11 +95,11 @@ func (v *view) noPods(ctx context.Context) (State, string) {
 	}
 	for _, w := range all {
 		labels := w.Spec.Template.Metadata.Labels
-		if !(&eviction.Selector{MatchLabels: v.service.Spec.Selector}).Matches(labels) {
+		if !(&kube.Selector{MatchLabels: v.service.Spec.Selector}).Matches(labels) {
 			others = append(others, fmt.Sprintf("the pods of %s have %s", w, selectorText(labels)))
 			continue
 		}
-		refused := objects.Of(w.Status.Conditions, "ReplicaFailure")
+		refused := w.Status.Conditions.Of("ReplicaFailure")
 		if w.Spec.Replicas != nil && *w.Spec.Replicas == 0 {
 			v.found(faults.Found(fault.ScaledToZero, fmt.Sprintf("%s, whose pods the Service selects, has 0 replicas", w)))
 			return Broken, ""
@@ -127,7 +126,7 @@ func selectorText(all map[string]string) string { return cmp.Or(labels(all), "no
 func (v *view) published(context.Context) (State, string) {
 	all := endpoints(v.slices)
 	selects := v.service.selector() != ""
-	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p objects.Pod) bool { return !p.Ready() || p.Metadata.DeletionTimestamp != nil })
+	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p objects.Pod) bool { return !p.Ready() || p.Metadata.Deleting() })
 	switch {
 	case !selects && len(all) == 0:
 		v.found(faults.Found(fault.NoSlice, "the Service has no endpoints, because it has neither a selector nor an EndpointSlice"))

@@ -19,7 +19,7 @@ func (v *view) absent(ctx context.Context) (State, string) {
 	name, namespace := v.service.Metadata.Name, v.service.Metadata.Namespace
 	says := fmt.Sprintf("namespace %s has no Service %s", namespace, name)
 	var evidence []string
-	if spaces, err := objects.List[struct{ Metadata objects.Meta }](ctx, v.API, kube.Namespaces, objects.Named(namespace)); err == nil && len(spaces) == 0 {
+	if spaces, err := objects.List[struct{ Metadata kube.Meta }](ctx, v.API, kube.Namespaces, objects.Named(namespace)); err == nil && len(spaces) == 0 {
 		says = "there is no namespace " + namespace
 	}
 	others, err := objects.List[Service](ctx, v.API, kube.Services, objects.Named(name))

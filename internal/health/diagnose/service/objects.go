@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Service has the used fields of a Service.
 type Service struct {
-	Metadata objects.Meta
+	Metadata kube.Meta
 	Spec     struct {
 		Type, ExternalName, ClusterIP                string
 		ClusterIPs                                   []string
@@ -91,7 +91,7 @@ func labels(all map[string]string) string {
 
 // Slice has the used fields of an EndpointSlice.
 type Slice struct {
-	Metadata  objects.Meta
+	Metadata  kube.Meta
 	Ports     []SlicePort
 	Endpoints []SliceEndpoint
 }

@@ -10,14 +10,14 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
-	"github.com/muster-project/muster/internal/step/eviction"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // Policy has the used fields of a NetworkPolicy.
 type Policy struct {
-	Metadata objects.Meta
+	Metadata kube.Meta
 	Spec     struct {
-		PodSelector eviction.Selector
+		PodSelector kube.Selector
 		PolicyTypes []string
 		Ingress     []Rule
 	}
@@ -26,7 +26,7 @@ type Policy struct {
 // Rule allows some clients some ports. No clients are all clients, and no ports are all ports.
 type Rule struct {
 	From []struct {
-		PodSelector, NamespaceSelector *eviction.Selector
+		PodSelector, NamespaceSelector *kube.Selector
 		IPBlock                        *struct{ CIDR string }
 	}
 	Ports []struct {
@@ -37,7 +37,7 @@ type Rule struct {
 }
 
 // selectorLabels returns what a selector requires, or "" if it selects all objects.
-func selectorLabels(s *eviction.Selector) string {
+func selectorLabels(s *kube.Selector) string {
 	if s == nil {
 		return ""
 	}
@@ -87,7 +87,7 @@ func (r Rule) clients() (list []string, all bool) {
 	return list, len(r.From) == 0
 }
 
-func which(noun string, s *eviction.Selector) string {
+func which(noun string, s *kube.Selector) string {
 	if text := selectorLabels(s); text != "" {
 		return noun + " with " + text
 	}

@@ -67,7 +67,7 @@ type view struct {
 // Diagnose follows the way to a Service. It returns an error if the API server does not answer.
 func Diagnose(ctx context.Context, c Cluster, namespace, name string) (Report, error) {
 	v := &view{Cluster: c}
-	v.service.Metadata = objects.Meta{Namespace: namespace, Name: name}
+	v.service.Metadata = kube.Meta{Namespace: namespace, Name: name}
 	v.report = Report{Schema: "muster/service/v1", Service: namespace + "/" + name, Links: []Link{}, Findings: []diagnose.Finding{}, Nodes: []Node{}}
 	services, err := objects.List[Service](ctx, c.API, kube.In(kube.Services, namespace), objects.Named(name))
 	if err != nil {

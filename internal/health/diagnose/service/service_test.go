@@ -10,8 +10,8 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/diagnosetest"
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
@@ -93,7 +93,7 @@ func podRows() []row {
 		{"pods-ending", "pods", func(w *world) {
 			now := time.Now()
 			for _, p := range w.pods {
-				p.Metadata.DeletionTimestamp = &now
+				p.Metadata.DeletionTimestamp = now
 			}
 		}, "all its pods (2) are being deleted, and no other one exists", "", ""},
 		{"no-slice", "endpoints", func(w *world) { w.web.Spec.Selector = nil }, "the Service has no endpoints, because it has neither a selector nor an EndpointSlice", "", ""},
@@ -225,7 +225,7 @@ connections ok: from 3 nodes, and from pods on 3: the endpoints, the ClusterIP, 
 			"externalTrafficPolicy is Local, so clients outside get no answer from nodes without a pod of it: n-3"},
 		"internal policy beside control planes": {func(w *world) { w.web.Spec.InternalTrafficPolicy, w.tainted = "Local", "n-3" }, "proxier ok"},
 		"one pod is not ready": {func(w *world) {
-			w.pods[1].Status.Conditions[1] = objects.Condition{Type: "Ready", Status: "False", Reason: "ReadinessGatesNotReady", Message: "gate x is missing."}
+			w.pods[1].Status.Conditions[1] = kube.Condition{Type: "Ready", Status: "False", Reason: "ReadinessGatesNotReady", Message: "gate x is missing."}
 		}, "pods ok: 1 of 2 ready; web-2: it waits for a readiness gate: gate x is missing\nendpoints ok: 1 endpoint: web-1 (10.244.1.7:8080); 1 not ready"},
 		"some clients only": {func(w *world) {
 			w.policies = []string{strings.Replace(deny, `["Ingress"]`, `["Ingress"], "ingress": [{"from": [{"podSelector": {"matchLabels": {"app": "front"}}}], "ports": [{"port": "http"}]}]`, 1)}

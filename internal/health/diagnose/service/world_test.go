@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 const noAnswer, refused = "no answer", "connection refused"
@@ -63,7 +64,7 @@ func newWorld(t *testing.T) *world {
 	} {
 		*m = map[string]bool{}
 	}
-	w.web = &service.Service{Metadata: objects.Meta{Namespace: "shop", Name: "web"}}
+	w.web = &service.Service{Metadata: kube.Meta{Namespace: "shop", Name: "web"}}
 	w.web.Spec.Type, w.web.Spec.ClusterIP, w.web.Spec.Selector = "NodePort", "10.96.12.7", map[string]string{"app": "web"}
 	w.web.Spec.Ports = []service.Port{{Protocol: "TCP", Port: 80, NodePort: 30080, TargetPort: "http"}}
 	w.services = []*service.Service{w.web}
@@ -75,10 +76,10 @@ func newWorld(t *testing.T) *world {
 // add starts a pod that listens on port 8080.
 func (w *world) add(name, node, address string) {
 	p := &pod{listens: []service.Socket{{Network: "tcp", At: netip.MustParseAddrPort("[::]:8080")}}}
-	p.Metadata = objects.Meta{Namespace: "shop", Name: name, UID: "uid-" + name, Labels: map[string]string{"app": "web"}}
+	p.Metadata.Meta = kube.Meta{Namespace: "shop", Name: name, UID: "uid-" + name, Labels: map[string]string{"app": "web"}}
 	p.Spec.NodeName, p.Status.PodIP, p.Status.Phase = node, address, "Running"
 	p.Spec.Containers = []objects.ContainerSpec{{Name: "web", Ports: []objects.ContainerPort{{Name: "http", Protocol: "TCP", ContainerPort: 8080}}}}
-	p.Status.Conditions = []objects.Condition{{Type: "PodScheduled", Status: "True"}, {Type: "Ready", Status: "True"}}
+	p.Status.Conditions = kube.Conditions{{Type: "PodScheduled", Status: "True"}, {Type: "Ready", Status: "True"}}
 	w.pods = append(w.pods, p)
 }
 
@@ -92,7 +93,7 @@ func (w *world) unready(status string) {
 	}
 }
 
-func (w *world) ready(p *pod) bool { return p.Ready() && p.Metadata.DeletionTimestamp == nil }
+func (w *world) ready(p *pod) bool { return p.Ready() && !p.Metadata.Deleting() }
 
 func selected(labels, selector map[string]string) bool {
 	for name, value := range selector {
@@ -141,7 +142,7 @@ func (w *world) slices() []service.Slice {
 		if !selected(p.Metadata.Labels, w.web.Spec.Selector) || w.controllerStopped {
 			continue
 		}
-		ready, serving, ends := w.ready(p), p.Ready(), p.Metadata.DeletionTimestamp != nil
+		ready, serving, ends := w.ready(p), p.Ready(), p.Metadata.Deleting()
 		e := service.SliceEndpoint{Addresses: []string{p.Status.PodIP}, NodeName: p.Spec.NodeName}
 		e.Conditions.Ready, e.Conditions.Serving, e.Conditions.Terminating = &ready, &serving, &ends
 		e.TargetRef.Name, e.TargetRef.UID = p.Metadata.Name, p.Metadata.UID
@@ -328,7 +329,7 @@ func (w *world) proxier(node string) service.Proxier {
 
 // from has connections tried from the pod front/app-1 on n-1.
 func (w *world) from() {
-	w.client = &objects.Pod{Metadata: objects.Meta{Namespace: "front", Name: "app-1", UID: "uid-app-1", Labels: map[string]string{"app": "frnt"}}}
+	w.client = &objects.Pod{Metadata: kube.ManagedMeta{Meta: kube.Meta{Namespace: "front", Name: "app-1", UID: "uid-app-1", Labels: map[string]string{"app": "frnt"}}}}
 	w.client.Spec.NodeName = "n-1"
 }
 

@@ -63,7 +63,7 @@ func (v *view) notDeleted(ctx context.Context, namespace string, of []builtin) e
 
 // definition has the used fields of a CustomResourceDefinition.
 type definition struct {
-	Metadata objects.Meta
+	Metadata kube.ManagedMeta
 	Spec     struct {
 		Group, Scope string
 		Names        struct{ Plural string }
@@ -72,7 +72,7 @@ type definition struct {
 			Served bool
 		}
 	}
-	Status struct{ Conditions []objects.Condition }
+	Status struct{ Conditions kube.Conditions }
 }
 
 // Definitions have whole schemas, of up to a megabyte. Of custom objects only the first ones are
@@ -104,7 +104,7 @@ func (v *view) custom(ctx context.Context) error {
 			}
 		}
 		if v.late(d.Metadata) && v.namespace == "" {
-			v.found(object("crd", d.Metadata), faults.Found(fault.DefinitionUsed, cmp.Or(objects.Of(d.Status.Conditions, "Terminating").Message, "objects of it exist")), nil)
+			v.found(object("crd", d.Metadata), faults.Found(fault.DefinitionUsed, cmp.Or(d.Status.Conditions.Of("Terminating").Message, "objects of it exist")), nil)
 		}
 	}
 	return errors.Join(append(errs, err)...)
@@ -127,9 +127,9 @@ func (v *view) instances(ctx context.Context, d definition) ([]plain, error) {
 
 // namespace has the used fields of a Namespace.
 type namespace struct {
-	Metadata objects.Meta
+	Metadata kube.ManagedMeta
 	Spec     struct{ Finalizers []string }
-	Status   struct{ Conditions []objects.Condition }
+	Status   struct{ Conditions kube.Conditions }
 }
 
 // namespaces finds namespaces that are not deleted.
@@ -153,7 +153,7 @@ func (v *view) namespaces(ctx context.Context) error {
 // pod is left.
 func (v *view) keeps(n namespace) *diagnose.Finding {
 	message := func(kind string) string {
-		if c := objects.Of(n.Status.Conditions, kind); c.Status == "True" {
+		if c := n.Status.Conditions.Of(kind); c.Status == "True" {
 			return c.Message
 		}
 		return ""

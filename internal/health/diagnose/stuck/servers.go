@@ -18,9 +18,9 @@ import (
 
 // apiService has the used fields of an APIService.
 type apiService struct {
-	Metadata objects.Meta
-	Spec     struct{ Service *objects.Meta }
-	Status   struct{ Conditions []objects.Condition }
+	Metadata kube.ManagedMeta
+	Spec     struct{ Service *kube.ManagedMeta }
+	Status   struct{ Conditions kube.Conditions }
 }
 
 // apiServices finds APIs of other programs that do not answer. As long as there is one, Kubernetes
@@ -28,7 +28,7 @@ type apiService struct {
 func (v *view) apiServices(ctx context.Context) error {
 	all, err := objects.List[apiService](ctx, v, kube.APIServices, nil)
 	for _, a := range all {
-		available := objects.Of(a.Status.Conditions, "Available")
+		available := a.Status.Conditions.Of("Available")
 		if a.Spec.Service == nil || available.Status != "False" {
 			continue
 		}
@@ -40,10 +40,10 @@ func (v *view) apiServices(ctx context.Context) error {
 
 // webhookConfiguration has the used fields of the two kinds of webhook configurations.
 type webhookConfiguration struct {
-	Metadata objects.Meta
+	Metadata kube.ManagedMeta
 	Webhooks []struct {
 		Name, FailurePolicy string
-		ClientConfig        struct{ Service *objects.Meta }
+		ClientConfig        struct{ Service *kube.ManagedMeta }
 		Rules               []struct{ Operations, Resources []string }
 	}
 }
@@ -81,7 +81,7 @@ func (v *view) webhooks(ctx context.Context) error {
 }
 
 // serves reports whether a Service has an endpoint, or whether that is not known.
-func (v *view) serves(ctx context.Context, s objects.Meta) (bool, error) {
+func (v *view) serves(ctx context.Context, s kube.ManagedMeta) (bool, error) {
 	all, err := objects.List[service.Slice](ctx, v, kube.In(kube.EndpointSlices, s.Namespace),
 		url.Values{"labelSelector": {"kubernetes.io/service-name=" + s.Name}})
 	return err != nil || slices.ContainsFunc(all, func(one service.Slice) bool {

@@ -100,8 +100,8 @@ func (v *view) unread(err error) {
 }
 
 // late reports whether an object should have been deleted by now.
-func (v *view) late(m objects.Meta) bool {
-	return m.DeletionTimestamp != nil && v.now.Sub(*m.DeletionTimestamp) > patience
+func (v *view) late(m kube.ManagedMeta) bool {
+	return m.Deleting() && v.now.Sub(m.DeletionTimestamp) > patience
 }
 
 // found adds an object to the finding of its cause. words are put into the remedy, which is that
@@ -126,10 +126,10 @@ func (v *view) found(o diagnose.Object, f *diagnose.Finding, words map[string]st
 	v.report.Findings = append(v.report.Findings, *f)
 }
 
-func object(kind string, m objects.Meta) diagnose.Object {
+func object(kind string, m kube.ManagedMeta) diagnose.Object {
 	o := diagnose.Object{Kind: kind, Namespace: m.Namespace, Name: m.Name, Since: m.CreationTimestamp}
-	if m.DeletionTimestamp != nil {
-		o.Since = *m.DeletionTimestamp
+	if m.Deleting() {
+		o.Since = m.DeletionTimestamp
 	}
 	return o
 }
@@ -141,7 +141,7 @@ func (v *view) podsLeft(context.Context) error {
 		switch {
 		case v.late(p.Metadata):
 			v.notEnded(o, p)
-		case p.Metadata.DeletionTimestamp == nil && p.Status.Phase == "Pending":
+		case !p.Metadata.Deleting() && p.Status.Phase == "Pending":
 			age := v.now.Sub(p.Metadata.CreationTimestamp)
 			cause := p.NotReady(v.warnings[p.Metadata.String()])
 			if cause == nil || age < patience || age < startPatience && p.Starting() {
@@ -180,7 +180,7 @@ var own = []string{
 }
 
 // finalizers explains an object that waits for finalizers, by the first one that says most.
-func (v *view) finalizers(o diagnose.Object, m objects.Meta) {
+func (v *view) finalizers(o diagnose.Object, m kube.ManagedMeta) {
 	others := slices.DeleteFunc(slices.Clone(m.Finalizers), func(f string) bool { return slices.Contains(own, f) })
 	switch {
 	case slices.Contains(others, "foregroundDeletion"):

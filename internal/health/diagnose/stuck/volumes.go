@@ -15,7 +15,7 @@ import (
 )
 
 // plain is an object of which only the metadata matter.
-type plain struct{ Metadata objects.Meta }
+type plain struct{ Metadata kube.ManagedMeta }
 
 // claims finds PersistentVolumeClaims that are not deleted. Kubernetes keeps one as long as a pod
 // uses it, also one that has completed (k8s.io/kubernetes/pkg/controller/volume/pvcprotection).
@@ -43,9 +43,9 @@ func (v *view) claims(ctx context.Context) error {
 
 // volume has the used fields of a PersistentVolume.
 type volume struct {
-	Metadata objects.Meta
+	Metadata kube.ManagedMeta
 	Spec     struct {
-		ClaimRef *objects.Meta
+		ClaimRef *kube.ManagedMeta
 		CSI      struct{ Driver string }
 	}
 	Status struct{ Phase, Message string }
@@ -79,7 +79,7 @@ func (v *view) volumes(ctx context.Context) error {
 
 // attachment has the used fields of a VolumeAttachment.
 type attachment struct {
-	Metadata objects.Meta
+	Metadata kube.ManagedMeta
 	Spec     struct {
 		Attacher, NodeName string
 		Source             struct{ PersistentVolumeName string }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host
+package kube
 
 import (
 	"context"
@@ -13,8 +13,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/muster-project/muster/internal/kube"
 )
 
 // StreamAPI also returns responses without an end, such as watches.
@@ -28,18 +26,19 @@ type StreamAPI interface {
 // A watch that the server ends is continued without another list: if each node listed all nodes
 // then, the load would grow with the square of their number.
 func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path string, replace func([]T), update func(event string, object T)) error {
-	query := path + "?"
-	if strings.Contains(path, "?") {
-		query = path + "&"
-	}
-	all, version, err := kube.Snapshot[T](Reader(ctx, api, as), path)
+	all, version, err := Snapshot[T](Reader(ctx, api, as), path)
 	if err != nil {
 		return fmt.Errorf("list %s: %w", path, err)
 	}
 	replace(all)
 	for {
 		begun := time.Now()
-		if version, err = watch(ctx, api, as, query, version, update); err != nil {
+		timeout := 5*time.Minute + rand.N(5*time.Minute) // nodes that have started together should not stay in step
+		version, err = Watch(ctx, api, as, path, version, timeout, func(event string, object T) error {
+			update(event, object)
+			return nil
+		})
+		if err != nil {
 			return fmt.Errorf("watch %s: %w", path, err)
 		}
 		if version == "" || time.Since(begun) < shortWatch {
@@ -51,11 +50,16 @@ func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path stri
 // shortWatch is the time below which a watch is not continued: the caller pauses before the next attempt.
 const shortWatch = 10 * time.Second
 
-// watch passes on events after a version. It returns the version from which to continue, or "" if there is none.
-func watch[T any](ctx context.Context, api StreamAPI, as Credentials, query, version string, update func(event string, object T)) (string, error) {
-	// Nodes that have started together should not stay in step. Bookmarks keep the version recent.
-	query += fmt.Sprintf("watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s", 300+rand.IntN(300), url.QueryEscape(version))
-	stream, err := api.Stream(ctx, as, Call{Method: http.MethodGet, Path: query})
+// Watch passes on the events of a path after a version, until the server ends the watch after timeout, or update
+// returns an error. It returns the version from which to continue, or "" if there is none.
+func Watch[T any](ctx context.Context, api StreamAPI, as Credentials, path, version string, timeout time.Duration, update func(event string, object T) error) (string, error) {
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	// Bookmarks keep the version recent.
+	query := fmt.Sprintf("watch=1&allowWatchBookmarks=true&timeoutSeconds=%.0f&resourceVersion=%s", timeout.Seconds(), url.QueryEscape(version))
+	stream, err := api.Stream(ctx, as, Call{Method: http.MethodGet, Path: path + separator + query})
 	if err != nil {
 		return "", err
 	}
@@ -75,17 +79,18 @@ func watch[T any](ctx context.Context, api StreamAPI, as Credentials, query, ver
 		case err != nil, event.Type == "ERROR": // the connection broke, or the version is too old
 			return "", nil
 		}
-		var head struct {
-			Metadata struct{ ResourceVersion string }
-		}
+		var head Any
 		var object T
 		if err := json.Unmarshal(event.Object, &object); err != nil {
 			return "", fmt.Errorf("decode an event: %w", err)
 		}
 		_ = json.Unmarshal(event.Object, &head) // without a version, the objects are listed again
 		version = head.Metadata.ResourceVersion
-		if event.Type != "BOOKMARK" {
-			update(event.Type, object)
+		if event.Type == "BOOKMARK" {
+			continue
+		}
+		if err := update(event.Type, object); err != nil {
+			return "", err
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host_test
+package kube_test
 
 import (
 	"context"
@@ -12,13 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // pages is an API server that returns a list in two parts, and then events.
 type pages struct{ events string }
 
-func (pages) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, error) {
+func (pages) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byte, error) {
 	switch c.Path {
 	case "/api/v1/pods?a=b&limit=500":
 		return []byte(`{"metadata": {"resourceVersion": "7", "continue": "next page"}, "items": ["one", "two"]}`), nil
@@ -29,7 +29,7 @@ func (pages) Call(_ context.Context, _ host.Credentials, c host.Call) ([]byte, e
 	}
 }
 
-func (p pages) Stream(_ context.Context, _ host.Credentials, c host.Call) (io.ReadCloser, error) {
+func (p pages) Stream(_ context.Context, _ kube.Credentials, c kube.Call) (io.ReadCloser, error) {
 	if !strings.HasPrefix(c.Path, "/api/v1/pods?a=b&watch=1&") || !strings.HasSuffix(c.Path, "&resourceVersion=7") {
 		return nil, fmt.Errorf("watch %s", c.Path)
 	}
@@ -46,7 +46,7 @@ func TestFollow(t *testing.T) {
 		added + `{"type": "DELETED", "object": 5}`: "watch /api/v1/pods?a=b: decode an event",
 	} {
 		var got []string
-		err := host.Follow(t.Context(), pages{events}, host.Credentials{}, "/api/v1/pods?a=b", func(all []string) { got = all }, func(event, one string) { got = append(got, event+" "+one) })
+		err := kube.Follow(t.Context(), pages{events}, kube.Credentials{}, "/api/v1/pods?a=b", func(all []string) { got = all }, func(event, one string) { got = append(got, event+" "+one) })
 		if want := []string{"one", "two", "three", "ADDED four"}; !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", events, got, want)
 		}
@@ -62,12 +62,12 @@ type watches struct {
 	asked  *[]string
 }
 
-func (w watches) Call(context.Context, host.Credentials, host.Call) ([]byte, error) {
+func (w watches) Call(context.Context, kube.Credentials, kube.Call) ([]byte, error) {
 	*w.asked = append(*w.asked, "list")
 	return []byte(`{"metadata": {"resourceVersion": "7"}}`), nil
 }
 
-func (w watches) Stream(_ context.Context, _ host.Credentials, c host.Call) (io.ReadCloser, error) {
+func (w watches) Stream(_ context.Context, _ kube.Credentials, c kube.Call) (io.ReadCloser, error) {
 	_, version, _ := strings.Cut(c.Path, "resourceVersion=")
 	*w.asked = append(*w.asked, "watch "+version)
 	time.Sleep(5 * time.Minute)
@@ -82,7 +82,7 @@ func TestFollowContinuesWithoutAList(t *testing.T) {
 			"8":  `{"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "20"}}}`,
 			"20": `{"type": "ERROR", "object": {"code": 410}}`,
 		}}
-		err := host.Follow(t.Context(), api, host.Credentials{}, "/api/v1/nodes", func([]struct{}) {}, func(event string, _ struct{}) { got = append(got, event) })
+		err := kube.Follow(t.Context(), api, kube.Credentials{}, "/api/v1/nodes", func([]struct{}) {}, func(event string, _ struct{}) { got = append(got, event) })
 		if want := []string{"list", "watch 7", "ADDED", "watch 8", "watch 20"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q, %v; want %q", got, err, want)
 		}

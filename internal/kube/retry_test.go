@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host_test
+package kube_test
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/kube"
 )
 
 // restarting is an API server that gives some answers before it serves.
@@ -27,7 +27,7 @@ type restarting struct {
 	calls   []time.Time
 }
 
-func (r *restarting) Call(ctx context.Context, _ host.Credentials, _ host.Call) ([]byte, error) {
+func (r *restarting) Call(ctx context.Context, _ kube.Credentials, _ kube.Call) ([]byte, error) {
 	r.calls = append(r.calls, time.Now())
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -39,7 +39,7 @@ func (r *restarting) Call(ctx context.Context, _ host.Credentials, _ host.Call) 
 }
 
 func status(code int, message string, after time.Duration) error {
-	return &host.StatusError{Code: code, Message: message, RetryAfter: after}
+	return &kube.StatusError{Code: code, Message: message, RetryAfter: after}
 }
 
 // dialed is how net/http reports an error of a connection.
@@ -74,7 +74,7 @@ func TestRetries(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server := &restarting{answers: []error{c.err}}
-			body, err := host.RetryingAPI{API: server}.Call(t.Context(), host.Credentials{}, host.Call{Method: c.method})
+			body, err := kube.RetryingAPI{API: server}.Call(t.Context(), kube.Credentials{}, kube.Call{Method: c.method})
 			if repeated := len(server.calls) == 2 && string(body) == "served" && err == nil; repeated != c.repeats {
 				t.Errorf("%s: %v: repeated %t: %v", c.method, c.err, repeated, err)
 			}
@@ -93,7 +93,7 @@ func TestRetriesDuringElections(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server := &restarting{answers: []error{status(500, err.Error(), 0)}}
-			if _, err := (host.RetryingAPI{API: server}).Call(t.Context(), host.Credentials{}, host.Call{Method: http.MethodPatch}); err != nil {
+			if _, err := (kube.RetryingAPI{API: server}).Call(t.Context(), kube.Credentials{}, kube.Call{Method: http.MethodPatch}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -103,7 +103,7 @@ func TestRetriesDuringElections(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &restarting{answers: []error{status(429, "too many requests", 7*time.Second)}}
-		_, err := host.RetryingAPI{API: server}.Call(t.Context(), host.Credentials{}, host.Call{Method: http.MethodGet})
+		_, err := kube.RetryingAPI{API: server}.Call(t.Context(), kube.Credentials{}, kube.Call{Method: http.MethodGet})
 		if err != nil || server.calls[1].Sub(server.calls[0]) != 7*time.Second {
 			t.Errorf("%v: calls at %v", err, server.calls)
 		}
@@ -121,8 +121,8 @@ func TestRetriesEnd(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), within)
 			defer cancel()
 			begun := time.Now()
-			_, err := host.RetryingAPI{API: server}.Call(ctx, host.Credentials{}, host.Call{Method: http.MethodGet})
-			var last *host.StatusError
+			_, err := kube.RetryingAPI{API: server}.Call(ctx, kube.Credentials{}, kube.Call{Method: http.MethodGet})
+			var last *kube.StatusError
 			if !errors.As(err, &last) || last.Message != fmt.Sprintf("answer %d", len(server.calls)) {
 				t.Errorf("after %d calls: %v", len(server.calls), err)
 			}
