@@ -8,10 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/muster-project/muster/internal/workerpool"
+	"github.com/muster-project/muster/internal/workerpool/autoscaler/externalgrpc"
 	"github.com/muster-project/muster/internal/workerpool/store"
 	"github.com/muster-project/muster/inventory"
 )
@@ -24,66 +27,70 @@ type Provider struct {
 	Recent func() *workerpool.Records
 }
 
-var methods = map[string]func(Provider, context.Context, message) (message, error){
-	"Refresh":                     Provider.refresh,
-	"Cleanup":                     Provider.nothing,
-	"GPULabel":                    Provider.nothing,
-	"GetAvailableGPUTypes":        Provider.nothing,
-	"NodeGroups":                  Provider.groups,
-	"NodeGroupForNode":            Provider.groupForNode,
-	"NodeGroupTargetSize":         Provider.targetSize,
-	"NodeGroupIncreaseSize":       Provider.increase,
-	"NodeGroupDecreaseTargetSize": Provider.decrease,
-	"NodeGroupDeleteNodes":        Provider.deleteNodes,
-	"NodeGroupNodes":              Provider.instances,
-	"NodeGroupTemplateNodeInfo":   Provider.template,
+// methods are the calls of the service. Prices, and options for each pool, are optional.
+var methods = []grpc.MethodDesc{
+	method("Refresh", Provider.refresh),
+	method("Cleanup", Provider.nothing),
+	method("GPULabel", Provider.nothing),
+	method("GetAvailableGPUTypes", Provider.nothing),
+	method("NodeGroups", Provider.groups),
+	method("NodeGroupForNode", Provider.groupForNode),
+	method("NodeGroupTargetSize", Provider.targetSize),
+	method("NodeGroupIncreaseSize", Provider.increase),
+	method("NodeGroupDecreaseTargetSize", Provider.decrease),
+	method("NodeGroupDeleteNodes", Provider.deleteNodes),
+	method("NodeGroupNodes", Provider.instances),
+	method("NodeGroupTemplateNodeInfo", Provider.template),
 }
 
-func (Provider) nothing(context.Context, message) (message, error) { return nil, nil }
+type empty = emptypb.Empty
+
+func (Provider) nothing(context.Context, *empty) (*empty, error) { return &empty{}, nil }
 
 // refresh fails while the pools are paused. The client then skips its loop, and so drains no node.
-func (p Provider) refresh(ctx context.Context, _ message) (message, error) {
+func (p Provider) refresh(ctx context.Context, _ *empty) (*empty, error) {
 	records, err := p.Store.Read(ctx)
 	if err == nil && records.Paused != "" {
 		err = status.Errorf(codes.FailedPrecondition, "%v: %s", store.ErrPaused, records.Paused)
 	}
-	return nil, err
+	return &empty{}, err
 }
 
-func group(p inventory.Pool) message {
-	return message{}.withText(1, p.Name).withNumber(2, p.Min).withNumber(3, p.Max).withText(4, "muster pool "+p.Name)
+func group(p inventory.Pool) *externalgrpc.Group {
+	return &externalgrpc.Group{Id: p.Name, MinSize: int32(p.Min), MaxSize: int32(p.Max), Debug: "muster pool " + p.Name}
 }
 
-func (p Provider) groups(ctx context.Context, _ message) (answer message, err error) {
+func (p Provider) groups(ctx context.Context, _ *empty) (*externalgrpc.Groups, error) {
+	answer := &externalgrpc.Groups{}
 	records, err := p.Store.Read(ctx)
 	for _, pool := range p.Inventory.Pools {
 		if !records.Pools[pool.Name].External {
-			answer = answer.with(1, group(pool))
+			answer.Groups = append(answer.Groups, group(pool))
 		}
 	}
 	return answer, err
 }
 
-// find returns the index of the member that an ExternalGrpcNode stands for, or -1. A kubelet chooses its providerID, but not its
+// find returns the index of the member with a node's name, or -1. A kubelet chooses its providerID, but not its
 // name. For an instance without a Node, the client sends its ID as the name.
-func (p Provider) find(r workerpool.Record, node message) int {
-	name := node.text(2)
+func (p Provider) find(r workerpool.Record, name string) int {
 	return slices.IndexFunc(r.Members, func(m workerpool.Member) bool {
 		return name == m.Name || name == m.ProviderID(p.Inventory.Cluster) || name == workerpool.Member{Name: m.Name}.ProviderID(p.Inventory.Cluster)
 	})
 }
 
-func (p Provider) groupForNode(_ context.Context, request message) (message, error) {
+func (p Provider) groupForNode(_ context.Context, request *externalgrpc.NodesRequest) (*externalgrpc.Groups, error) {
 	records := p.Recent()
 	if records == nil {
 		return nil, status.Error(codes.Unavailable, "the records of the pools have not been read yet")
 	}
 	for _, pool := range p.Inventory.Pools {
-		if r := records.Pools[pool.Name]; !r.External && p.find(r, message(request.text(1))) >= 0 {
-			return message{}.with(1, group(pool)), nil
+		r := records.Pools[pool.Name]
+		if !r.External && len(request.Nodes) > 0 && p.find(r, request.Nodes[0].Name) >= 0 {
+			return &externalgrpc.Groups{Groups: []*externalgrpc.Group{group(pool)}}, nil
 		}
 	}
-	return nil, nil
+	return &externalgrpc.Groups{}, nil
 }
 
 func (p Provider) pool(name string) (inventory.Pool, error) {
@@ -122,26 +129,26 @@ func (p Provider) update(ctx context.Context, name string, change func(*workerpo
 	return err
 }
 
-func (p Provider) targetSize(ctx context.Context, request message) (message, error) {
-	pool, r, err := p.read(ctx, request.text(1))
-	return message{}.withNumber(1, r.Target(pool)), err
+func (p Provider) targetSize(ctx context.Context, request *externalgrpc.GroupRequest) (*externalgrpc.TargetSize, error) {
+	pool, r, err := p.read(ctx, request.Id)
+	return &externalgrpc.TargetSize{Size: int32(r.Target(pool))}, err
 }
 
-func (p Provider) increase(ctx context.Context, request message) (message, error) {
-	return nil, p.update(ctx, request.text(2), func(r *workerpool.Record) error {
-		if request.number(1) <= 0 {
+func (p Provider) increase(ctx context.Context, request *externalgrpc.ResizeRequest) (*empty, error) {
+	return &empty{}, p.update(ctx, request.Id, func(r *workerpool.Record) error {
+		if request.Delta <= 0 {
 			return status.Error(codes.InvalidArgument, "the increase has to be positive")
 		}
-		r.Size += request.number(1)
+		r.Size += int(request.Delta)
 		return nil
 	})
 }
 
 // decrease cancels members that have never served. It dismisses them in the same write, before one can become ready.
-func (p Provider) decrease(ctx context.Context, request message) (message, error) {
-	return nil, p.update(ctx, request.text(2), func(r *workerpool.Record) error {
-		r.Size += request.number(1)
-		if request.number(1) >= 0 || r.Size < len(r.In(workerpool.Ready)) {
+func (p Provider) decrease(ctx context.Context, request *externalgrpc.ResizeRequest) (*empty, error) {
+	return &empty{}, p.update(ctx, request.Id, func(r *workerpool.Record) error {
+		r.Size += int(request.Delta)
+		if request.Delta >= 0 || r.Size < len(r.In(workerpool.Ready)) {
 			return status.Error(codes.InvalidArgument, "the decrease has to be negative, and must not remove a ready member")
 		}
 		surplus := len(r.Where(workerpool.Member.Wanted)) - r.Size
@@ -156,21 +163,21 @@ func (p Provider) decrease(ctx context.Context, request message) (message, error
 }
 
 // deleteNodes lowers the size once for each member, however often it is named.
-func (p Provider) deleteNodes(ctx context.Context, request message) (message, error) {
+func (p Provider) deleteNodes(ctx context.Context, request *externalgrpc.NodesRequest) (*empty, error) {
 	var named []string
-	for _, node := range request.messages(1) {
-		named = append(named, node.text(2))
+	for _, node := range request.Nodes {
+		named = append(named, node.Name)
 	}
 	volumes, err := p.Store.LocalVolumes(ctx, named, named)
 	if err != nil {
 		return nil, err
 	}
-	return nil, p.update(ctx, request.text(2), func(r *workerpool.Record) error {
-		for _, node := range request.messages(1) {
-			i := p.find(*r, node)
+	return &empty{}, p.update(ctx, request.Id, func(r *workerpool.Record) error {
+		for _, node := range request.Nodes {
+			i := p.find(*r, node.Name)
 			switch {
 			case i < 0:
-				return status.Errorf(codes.NotFound, "%q is not a member of pool %s", node.text(2), request.text(2))
+				return status.Errorf(codes.NotFound, "%q is not a member of pool %s", node.Name, request.Id)
 			case volumes[r.Members[i].Name] != "":
 				return status.Errorf(codes.FailedPrecondition, "%s has the local volume %s", r.Members[i].Name, volumes[r.Members[i].Name])
 			case r.Members[i].Wanted():
@@ -182,29 +189,25 @@ func (p Provider) deleteNodes(ctx context.Context, request message) (message, er
 	})
 }
 
-// Values of InstanceStatus.InstanceState, and of the autoscaler's InstanceErrorClass.
-const (
-	instanceRunning  = 1
-	instanceCreating = 2
-	instanceDeleting = 3
-	otherErrorClass  = 99
-)
+// otherErrorClass is a value of the autoscaler's InstanceErrorClass.
+const otherErrorClass = 99
 
-func (p Provider) instances(ctx context.Context, request message) (answer message, err error) {
-	_, r, err := p.read(ctx, request.text(1))
+func (p Provider) instances(ctx context.Context, request *externalgrpc.GroupRequest) (*externalgrpc.Instances, error) {
+	answer := &externalgrpc.Instances{}
+	_, r, err := p.read(ctx, request.Id)
 	for _, m := range r.Members {
-		state := message{}.withNumber(1, instanceCreating)
+		s := &externalgrpc.Instance_Status{State: externalgrpc.Instance_CREATING}
 		switch {
 		case m.Revoked:
 			continue
 		case !m.Wanted():
-			state = message{}.withNumber(1, instanceDeleting)
+			s.State = externalgrpc.Instance_DELETING
 		case m.Serves():
-			state = message{}.withNumber(1, instanceRunning)
+			s.State = externalgrpc.Instance_RUNNING
 		case m.Problem != "" && (m.Phase == workerpool.Creating || time.Since(m.Since) > workerpool.BootTime): // the client deletes the instance, and tries another pool
-			state = state.with(2, message{}.withText(1, strings.ToUpper(string(m.Phase))+"_FAILED").withText(2, m.Problem).withNumber(3, otherErrorClass))
+			s.Error = &externalgrpc.Instance_Error{Code: strings.ToUpper(string(m.Phase)) + "_FAILED", Message: m.Problem, Class: otherErrorClass}
 		}
-		answer = answer.with(1, message{}.withText(1, m.ProviderID(p.Inventory.Cluster)).with(2, state))
+		answer.Instances = append(answer.Instances, &externalgrpc.Instance{Id: m.ProviderID(p.Inventory.Cluster), Status: s})
 	}
 	return answer, err
 }

@@ -2,11 +2,10 @@
 
 // Package autoscaler is the cloud provider "externalgrpc" of Kubernetes' cluster-autoscaler. Its calls only read and
 // write the records of the pools, so any control plane answers within the client's five seconds.
-//
-// The numbers of fields are those in cluster-autoscaler/cloudprovider/externalgrpc/protos/externalgrpc.proto of kubernetes/autoscaler, since 1.35.
 package autoscaler
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -15,13 +14,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
@@ -29,7 +24,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-const servicePrefix = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/"
+const service = "clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider"
 
 // Listen serves a provider at an address of this host until stop is called.
 func Listen(address netip.Addr, p Provider) (stop func(), err error) {
@@ -42,7 +37,8 @@ func Listen(address netip.Addr, p Provider) (stop func(), err error) {
 
 func serve(listener net.Listener, pkiDir string, p Provider) (stop func()) {
 	config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return currentTLS(pkiDir) }}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)), grpc.UnknownServiceHandler(p.handle))
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)))
+	server.RegisterService(&grpc.ServiceDesc{ServiceName: service, HandlerType: (*any)(nil), Methods: methods}, p)
 	go func() { _ = server.Serve(listener) }() // it retries until Stop
 	return func() {
 		server.Stop()
@@ -74,21 +70,13 @@ func currentTLS(dir string) (*tls.Config, error) {
 	}, nil
 }
 
-// handle answers one call. An Empty keeps all fields as unknown ones, in their wire format.
-func (p Provider) handle(_ any, stream grpc.ServerStream) error {
-	name, _ := grpc.MethodFromServerStream(stream)
-	method, known := methods[strings.TrimPrefix(name, servicePrefix)]
-	if !known { // prices, and options for each pool, are optional
-		return status.Error(codes.Unimplemented, name+" is not implemented")
-	}
-	var request, response emptypb.Empty
-	if err := stream.RecvMsg(&request); err != nil {
-		return err
-	}
-	answer, err := method(p, stream.Context(), message(request.ProtoReflect().GetUnknown()))
-	if err != nil {
-		return err
-	}
-	response.ProtoReflect().SetUnknown([]byte(answer))
-	return stream.SendMsg(&response)
+// method describes one call of the service.
+func method[Request, Answer any](name string, call func(Provider, context.Context, *Request) (*Answer, error)) grpc.MethodDesc {
+	return grpc.MethodDesc{MethodName: name, Handler: func(provider any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+		request := new(Request)
+		if err := decode(request); err != nil {
+			return nil, err
+		}
+		return call(provider.(Provider), ctx, request)
+	}}
 }

@@ -14,12 +14,13 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/muster-project/muster/internal/workerpool/autoscaler/externalgrpc"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 )
 
-func (p Provider) template(_ context.Context, request message) (message, error) {
-	pool, err := p.pool(request.text(1))
+func (p Provider) template(_ context.Context, request *externalgrpc.GroupRequest) (*externalgrpc.Template, error) {
+	pool, err := p.pool(request.Id)
 	if err != nil {
 		return nil, err
 	}
@@ -30,11 +31,11 @@ func (p Provider) template(_ context.Context, request message) (message, error) 
 	if err != nil {
 		return nil, fmt.Errorf("describe a member of pool %s: %w", pool.Name, err)
 	}
-	return message{}.with(2, node), nil
+	return &externalgrpc.Template{Node: node}, nil
 }
 
-// templateNode returns the Node that a new member would have. The numbers of fields are those in k8s.io/api/core/v1/generated.proto.
-func templateNode(inv inventory.Inventory, pool inventory.Pool) (message, error) {
+// templateNode returns the Node that a new member would have.
+func templateNode(inv inventory.Inventory, pool inventory.Pool) (*externalgrpc.Node, error) {
 	name := pool.Name + "-template"
 	labels := pool.Template.NodeLabels()
 	labels["kubernetes.io/hostname"] = name
@@ -43,25 +44,29 @@ func templateNode(inv inventory.Inventory, pool inventory.Pool) (message, error)
 	for runtime := range inv.Settings.SetupOf(pool.Template).Containerd.Runtimes {
 		labels[inventory.RuntimeLabel(runtime)] = "true"
 	}
-	metadata := texts(name)
-	for key, value := range labels {
-		metadata = metadata.with(11, texts(key, value))
-	}
-	var spec message
+	spec := &externalgrpc.Node_Spec{}
 	for _, t := range pool.Template.Taints {
-		spec = spec.with(5, texts(t.Key, t.Value, t.Effect))
+		spec.Taints = append(spec.Taints, &externalgrpc.Node_Taint{Key: t.Key, Value: t.Value, Effect: t.Effect})
 	}
 	capacity, allocatable, err := resources(inv, pool)
-	state := message{}.with(4, texts("Ready", "True"))
-	for key, whole := range capacity {
-		free := allocatable[key]
-		state = state.with(1, texts(key).with(2, texts(whole.String())))
-		state = state.with(2, texts(key).with(2, texts(free.String())))
-	}
-	return message{}.with(1, metadata).with(2, spec).with(3, state), err
+	return &externalgrpc.Node{
+		Metadata: &externalgrpc.Node_Meta{Name: name, Labels: labels},
+		Spec:     spec,
+		Status: &externalgrpc.Node_Status{
+			Capacity: capacity.message(), Allocatable: allocatable.message(), Conditions: []*externalgrpc.Node_Condition{{Type: "Ready", Status: "True"}},
+		},
+	}, err
 }
 
 type resourceList map[string]resource.Quantity
+
+func (l resourceList) message() map[string]*externalgrpc.Node_Quantity {
+	all := map[string]*externalgrpc.Node_Quantity{}
+	for name, amount := range l {
+		all[name] = &externalgrpc.Node_Quantity{Text: amount.String()}
+	}
+	return all
+}
 
 // resources follows https://kubernetes.io/docs/tasks/administer-cluster/reserve-compute-resources/.
 func resources(inv inventory.Inventory, pool inventory.Pool) (capacity, allocatable resourceList, err error) {
