@@ -118,7 +118,7 @@ func packed(t *testing.T, dir string) string {
 
 func push(t *testing.T, to image.Registry, file, name string, replace bool) (pushed int, err error) {
 	t.Helper()
-	all, remove, err := image.Open(file, name)
+	all, remove, err := image.Open(t.Context(), file, name)
 	if err != nil {
 		return 0, err
 	}
@@ -236,11 +236,11 @@ func TestOpenFaults(t *testing.T) {
 	for file, want := range map[string]string{
 		text: "is not an archive of images", t.TempDir(): "has no OCI layout", nameless: "--name shop/web:1", packed(t, t.TempDir()): "is not an archive of images",
 	} {
-		if _, _, err := image.Open(file, ""); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := image.Open(t.Context(), file, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", file, err, want)
 		}
 	}
-	if _, _, err := image.Open("missing.tar", ""); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := image.Open(t.Context(), "missing.tar", ""); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
 }

@@ -36,7 +36,7 @@ func (s source) at(n ast.Node) string {
 	return fmt.Sprintf("%s:%d", s.path, s.fset.Position(n.Pos()).Line)
 }
 
-// sources reads every Go file of the repository, modules of their own included.
+// sources reads every Go file of the repository that is not generated, modules of their own included.
 func sources(t *testing.T) []source {
 	t.Helper()
 	var all []source
@@ -58,6 +58,9 @@ func sources(t *testing.T) []source {
 		file, err := parser.ParseFile(fset, path, text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
+		}
+		if ast.IsGenerated(file) {
+			return nil
 		}
 		rel, err := filepath.Rel(root, path)
 		all = append(all, source{filepath.ToSlash(rel), text, file, fset})

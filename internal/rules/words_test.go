@@ -3,9 +3,13 @@
 package rules_test
 
 import (
+	"bytes"
 	"go/ast"
 	"go/token"
+	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -34,5 +38,27 @@ func TestPlainWords(t *testing.T) {
 			}
 			return true
 		})
+	}
+}
+
+// A literal would keep compiling after its constant has changed, and match nothing.
+func TestCodesOfFaultsAreConstants(t *testing.T) {
+	codes, err := os.ReadFile(filepath.Join(root, "internal/health/fault/code.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	literals := regexp.MustCompile(`"[a-z]+-[a-z-]+"`).FindAll(codes, -1)
+	if len(literals) < 100 {
+		t.Fatalf("only %d codes found", len(literals))
+	}
+	for _, s := range sources(t) {
+		if s.isTest() || !bytes.Contains(s.text, []byte(module+"internal/health/")) || strings.HasPrefix(s.path, "e2e/") {
+			continue
+		}
+		for _, literal := range literals {
+			if bytes.Contains(s.text, literal) {
+				t.Errorf("%s has the code %s: use its constant of package fault", s.path, literal)
+			}
+		}
 	}
 }

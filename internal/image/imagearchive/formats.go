@@ -110,7 +110,7 @@ func (a *Archive) readLayout() error {
 		if d.Annotations[referrerOf] != "" { // a signature or an attestation
 			continue
 		}
-		name := cmp.Or(d.Annotations[containerdName], d.Annotations[ociName])
+		name := NameOf(d.Annotations)
 		if !strings.ContainsAny(name, ":/") { // only a tag, or nothing
 			return unnamed(d.Digest)
 		}
@@ -266,4 +266,9 @@ func (a *Archive) content(d Descriptor, arch string, depth int) (digests []strin
 		runs = runs || childRuns
 	}
 	return digests, runs, nil
+}
+
+// NameOf returns the name in the annotations of an image in an OCI layout. It may be only a tag, or empty.
+func NameOf(annotations map[string]string) string {
+	return cmp.Or(annotations[containerdName], annotations[ociName])
 }

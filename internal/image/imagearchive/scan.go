@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"strings"
 )
@@ -33,54 +32,6 @@ type entry struct {
 }
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
-
-func isGzip(r *bufio.Reader) bool {
-	magic, _ := r.Peek(2) // the next read returns the error
-	return string(magic) == "\x1f\x8b"
-}
-
-// interruptible is a reader that ends with a context.
-type interruptible struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (i interruptible) Read(p []byte) (int, error) {
-	if i.ctx.Err() != nil {
-		return 0, context.Cause(i.ctx)
-	}
-	return i.r.Read(p)
-}
-
-// each calls do for all entries of a tar file, with their cleaned names.
-func each(ctx context.Context, file string, do func(name string, h *tar.Header, content io.Reader) error) error {
-	f, err := os.Open(file)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	buffered := bufio.NewReaderSize(interruptible{ctx, f}, bufferSize)
-	var plain io.Reader = buffered
-	if isGzip(buffered) {
-		if plain, err = gzip.NewReader(buffered); err != nil {
-			return err
-		}
-	}
-	in := tar.NewReader(plain)
-	for {
-		h, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			_, err = io.Copy(io.Discard, plain) // gzip has its checksum at the end
-			return err
-		}
-		if err != nil {
-			return fmt.Errorf("read it as tar, or as tar with gzip: %w", err)
-		}
-		if err := do(path.Clean(h.Name), h, in); err != nil {
-			return fmt.Errorf("%s: %w", h.Name, err)
-		}
-	}
-}
 
 // scan computes the digests of all files, and keeps those that may be manifests or configurations.
 func (a *Archive) scan(ctx context.Context) error {

@@ -102,9 +102,9 @@ func (p pushFlags) push(ctx context.Context, s console.Streams, to image.Registr
 
 func (p pushFlags) find(ctx context.Context, in io.Reader, arg string) (all []image.Image, remove func(), err error) {
 	if arg == "-" {
-		return p.read(in)
+		return p.read(ctx, in)
 	}
-	all, remove, err = image.Open(arg, p.name)
+	all, remove, err = image.Open(ctx, arg, p.name)
 	isPath := strings.HasPrefix(arg, ".") || strings.HasPrefix(arg, "/") || strings.HasSuffix(arg, ".tar") || strings.HasSuffix(arg, "gz")
 	if !errors.Is(err, fs.ErrNotExist) || isPath {
 		return all, remove, err
@@ -114,7 +114,7 @@ func (p pushFlags) find(ctx context.Context, in io.Reader, arg string) (all []im
 }
 
 // read copies an archive to a file first, because it is read more than once.
-func (p pushFlags) read(in io.Reader) (all []image.Image, remove func(), err error) {
+func (p pushFlags) read(ctx context.Context, in io.Reader) (all []image.Image, remove func(), err error) {
 	f, err := os.CreateTemp("", "muster-images-")
 	if err != nil {
 		return nil, nil, err
@@ -125,7 +125,7 @@ func (p pushFlags) read(in io.Reader) (all []image.Image, remove func(), err err
 		removeFile()
 		return nil, nil, fmt.Errorf("copy standard input to %s: %w", f.Name(), err)
 	}
-	all, remove, err = image.Open(f.Name(), p.name)
+	all, remove, err = image.Open(ctx, f.Name(), p.name)
 	if err != nil {
 		removeFile()
 		return nil, nil, err
