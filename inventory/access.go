@@ -39,6 +39,9 @@ type TextFile struct {
 	Private bool
 }
 
+// MarshalYAML returns the path.
+func (f TextFile) MarshalYAML() (any, error) { return f.Path, nil }
+
 // Warning returns why the claim for names is unsafe with the provider, or "". Entra ID sends no email_verified,
 // so the API server accepts any address.
 func (o OIDC) Warning() string {
@@ -49,17 +52,22 @@ func (o OIDC) Warning() string {
 	return "Entra ID does not verify the claim email, so one person can get the rights of another: set `usernameClaim: oid` in api.oidc, and see `muster help logins`"
 }
 
+func (o *OIDC) keys() []key {
+	return []key{
+		{"issuer", field(&o.Issuer, (*reader).issuer), "", "URL of the provider; required"},
+		{"clientID", field(&o.ClientID, (*reader).text), "", "client ID that is registered with the provider for this cluster; required"},
+		{"clientSecret", field(&o.ClientSecret, (*reader).text), "",
+			"client secret, for providers such as Google that require one from desktop clients; every kubeconfig created with `--oidc` contains it"},
+		{"usernameClaim", field(&o.UsernameClaim, (*reader).text), "email", "claim that contains the user's name"},
+		{"groupsClaim", field(&o.GroupsClaim, (*reader).text), "groups", "claim that contains the user's groups"},
+		{"scopes", items(&o.Scopes, (*reader).text).inOneLine(), "", "more scopes to request"},
+		{"ca", field(&o.CA, (*reader).caFile), "", "file with the CA of the issuer's certificate; default: the system CAs of the control planes"},
+	}
+}
+
 func (r *reader) oidc(v value) OIDC {
 	o := OIDC{UsernameClaim: "email", GroupsClaim: "groups"}
-	r.mapping(v, map[string]func(value){
-		"issuer":        func(v value) { o.Issuer = r.issuer(v) },
-		"clientID":      func(v value) { o.ClientID = r.text(v) },
-		"clientSecret":  func(v value) { o.ClientSecret = r.text(v) },
-		"usernameClaim": func(v value) { o.UsernameClaim = r.text(v) },
-		"groupsClaim":   func(v value) { o.GroupsClaim = r.text(v) },
-		"scopes":        func(v value) { r.list(v, func(v value) { o.Scopes = append(o.Scopes, r.text(v)) }) },
-		"ca":            func(v value) { o.CA = r.textFile(v, certificates) },
-	})
+	r.section(v, o.keys())
 	for _, key := range []string{"issuer", "clientID"} {
 		r.require(v.path, key)
 	}
@@ -84,7 +92,7 @@ func (r *reader) issuer(v value) string {
 // textFile reads the name of a file and, if the inventory's directory is known, the file.
 // problem returns what is wrong with its content, and what to write instead.
 func (r *reader) textFile(v value, problem func(text []byte) (problem, hint string)) TextFile {
-	f := TextFile{Path: r.beside(v, r.text(v))}
+	f := TextFile{Path: r.localPath(v)}
 	if f.Path == "" || r.dir == "" {
 		return f
 	}
@@ -100,6 +108,9 @@ func (r *reader) textFile(v value, problem func(text []byte) (problem, hint stri
 	return f
 }
 
+// localPath reads the path of a file on this computer, relative to the inventory.
+func (r *reader) localPath(v value) string { return r.beside(v, r.text(v)) }
+
 // inDir returns the path of a file that an inventory in dir refers to.
 func inDir(dir, name string) string {
 	if path.IsAbs(name) {
@@ -107,6 +118,8 @@ func inDir(dir, name string) string {
 	}
 	return path.Join(dir, name)
 }
+
+func (r *reader) caFile(v value) TextFile { return r.textFile(v, certificates) }
 
 // certificates returns what is wrong with a file of CAs.
 func certificates(text []byte) (problem, hint string) {
@@ -210,28 +223,9 @@ func (r auditRule) check() (problem, hint string) {
 	return "", ""
 }
 
-func (r *reader) podSecurity(v value) PodSecurity {
-	var p PodSecurity
-	r.mapping(v, map[string]func(value){
-		"enforce": r.choice(&p.Enforce, "a Pod Security Standard", Baseline, Restricted, Privileged),
-	})
-	return p
-}
-
-// normalOIDC is OIDC in the normal form.
-type normalOIDC struct {
-	Issuer        string   `yaml:"issuer"`
-	ClientID      string   `yaml:"clientID"`
-	ClientSecret  string   `yaml:"clientSecret,omitempty"`
-	UsernameClaim string   `yaml:"usernameClaim"`
-	GroupsClaim   string   `yaml:"groupsClaim"`
-	Scopes        []string `yaml:"scopes,omitempty,flow"`
-	CA            string   `yaml:"ca,omitempty"`
-}
-
-func (o OIDC) normal() *normalOIDC {
-	if o.Issuer == "" {
-		return nil
+func (p *PodSecurity) keys() []key {
+	return []key{
+		{"enforce", choice(&p.Enforce, "a Pod Security Standard", Baseline, Restricted, Privileged), "",
+			"standard that pods must meet; default: baseline, and muster labels the namespaces of manifests and charts that need more"},
 	}
-	return &normalOIDC{o.Issuer, o.ClientID, o.ClientSecret, o.UsernameClaim, o.GroupsClaim, slices.Clone(o.Scopes), o.CA.Path}
 }

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/text/nearest"
 )
 
@@ -221,7 +222,7 @@ func (r *reader) option(v value, o catalogue.Option) []string {
 }
 
 // normalAddons has the options of each add-on in the normal form.
-func (i Inventory) normalAddons() map[string]map[string]any {
+func (i *Inventory) normalAddons() any {
 	normal := make(map[string]map[string]any)
 	for _, known := range catalogue.All() {
 		a, on := i.Addon(known.Name)
@@ -244,5 +245,32 @@ func (i Inventory) normalAddons() map[string]map[string]any {
 			}
 		}
 	}
-	return normal
+	return unlessEmpty(normal)
+}
+
+// addonsShape is a list of names, or a mapping of names to options.
+func addonsShape() shape.Value {
+	byName := func() (all []shape.Key) {
+		for _, name := range listed() {
+			known, _ := catalogue.Find(name)
+			all = append(all, shape.Key{Name: name, Value: shape.EitherOf(optionsShape(known), shape.One(shape.Nothing)), About: known.About})
+		}
+		return all
+	}
+	return shape.EitherOf(shape.ListOf(shape.OneOf(listed()...)), shape.Value{Kind: shape.Section, Name: "addons", Keys: byName})
+}
+
+func optionsShape(known catalogue.Addon) shape.Value {
+	if !known.HasKeys() {
+		return shape.Value{Kind: shape.Section, Name: "none", Keys: func() []shape.Key { return nil }}
+	}
+	all := []shape.Key{{Name: EnabledKey, Value: shape.One(shape.Boolean), Default: "true", About: "false switches the add-on off, and keeps its options"}}
+	for _, o := range known.Options {
+		k := shape.Key{Name: o.Name, Value: shape.One(shape.Single), Default: strings.Join(o.Default, ", ")}
+		if o.List {
+			k.Value = shape.ListOf(k.Value)
+		}
+		all = append(all, k)
+	}
+	return shape.Value{Kind: shape.Section, Name: "addons." + known.Name, Keys: func() []shape.Key { return all }}
 }

@@ -64,6 +64,18 @@ func (i Inventory) Attachments() []*Attachment {
 	return slices.DeleteFunc(all, func(a *Attachment) bool { return a.Path == "" })
 }
 
+// attached binds a key to an attachment. problem returns what is wrong with its content, and what to write instead.
+func attached(to *Attachment, problem func(text []byte) (problem, hint string)) binding {
+	return field(to, func(r *reader, v value) Attachment { return r.attachment(v, problem) })
+}
+
+// attachedRaw is attached for a file whose bytes have to stay as they are.
+func attachedRaw(to *Attachment, problem func(data []byte) (problem, hint string)) binding {
+	return field(to, func(r *reader, v value) Attachment {
+		return r.decodedAttachment(v, func(data string) string { return data }, problem)
+	})
+}
+
 // attachments reads a list of them.
 func (r *reader) attachments(v value, problem func(text []byte) (problem, hint string)) []Attachment {
 	var all []Attachment
@@ -76,13 +88,8 @@ func (r *reader) attachment(v value, problem func(text []byte) (problem, hint st
 	return r.decodedAttachment(v, textfile.Decode, problem)
 }
 
-// rawAttachment is attachment for a file whose bytes have to stay as they are.
-func (r *reader) rawAttachment(v value, problem func(data []byte) (problem, hint string)) Attachment {
-	return r.decodedAttachment(v, func(data string) string { return data }, problem)
-}
-
 func (r *reader) decodedAttachment(v value, decode func(string) string, problem func(text []byte) (problem, hint string)) Attachment {
-	a := Attachment{Path: r.beside(v, r.text(v))}
+	a := Attachment{Path: r.localPath(v)}
 	if a.Path == "" || r.dir == "" {
 		return a
 	}

@@ -46,27 +46,24 @@ const (
 	backupCredentials = "/etc/muster/backup-credentials"
 )
 
-func (r *reader) backup(v value) Backup {
-	var b Backup
-	r.mapping(v, map[string]func(value){
-		"every": func(v value) {
-			if b.Every = r.seconds(v); b.Every != 0 && (b.Every < minBackupInterval || b.Every > maxBackupInterval) {
-				r.fault(v.path, "write 15m to 168h", "%s is not a valid backup interval", b.Every)
-			}
-		},
-		"keep": func(v value) { b.Keep = r.keep(v) },
-		"recipients": func(v value) {
-			r.list(v, func(v value) {
-				if key := r.recipient(v); key != "" {
-					b.Recipients = append(b.Recipients, key)
-				}
-			})
-		},
-		"copies": func(v value) {
-			r.list(v, func(v value) { b.Copies = append(b.Copies, r.backupCopy(v)) })
-		},
-	})
-	return b
+func (b *Backup) keys() []key {
+	return []key{
+		{"every", field(&b.Every, (*reader).backupInterval), "6h", "time between two backups of a control plane, 15m to 168h"},
+		{"keep", field(&b.Keep, (*reader).keep), "8",
+			"number of recent scheduled backups that each control plane keeps, and of manual ones; a daily and weekly history comes on top"},
+		{"recipients", items(&b.Recipients, (*reader).recipient), "",
+			"public keys to which backups are encrypted; default: a key that muster creates, and your SSH key"},
+		{"copies", sections("backup.copies", &b.Copies, each((*reader).backupCopy)), "",
+			"destinations outside the cluster to copy backups to; each entry sets one of directory, sftp and s3"},
+	}
+}
+
+func (r *reader) backupInterval(v value) time.Duration {
+	every := r.seconds(v)
+	if every != 0 && (every < minBackupInterval || every > maxBackupInterval) {
+		r.fault(v.path, "write 15m to 168h", "%s is not a valid backup interval", every)
+	}
+	return every
 }
 
 // recipient reads a public key of age or SSH. Package backup decodes it.
@@ -93,25 +90,37 @@ func (r *reader) keep(v value) int {
 	return n
 }
 
+func (c *BackupCopy) keys() []key {
+	onHost := func(to *string, example string) binding {
+		return field(to, func(r *reader, v value) string { return r.hostPath(v, "write it as "+example) })
+	}
+	return []key{
+		{"directory", onHost(&c.Directory, "/mnt/backups"), "", "directory on the control planes, such as a network file system"},
+		{"sftp", field(&c.SFTP, (*reader).sftp), "", "sftp://user@host/directory"},
+		{"hostKey", field(&c.HostKey, (*reader).hostKey), "", "public host key of the SFTP server"},
+		{"s3", field(&c.S3, (*reader).s3), "", "https://server/bucket/prefix"},
+		{"region", field(&c.Region, (*reader).text), "", "region of the bucket"},
+		{"keep", field(&c.Keep, (*reader).keep), "", "number of backups to keep at this destination for each control plane; default: backup.keep"},
+		{"credentials", onHost(&c.Credentials, backupCredentials), "/etc/muster/backup-credentials", "file on the control planes with the S3 access key"},
+		{"ca", onHost(&c.CA, "/etc/muster/backup-ca.crt"), "", "file on the control planes with the CA of the S3 server; default: the system CAs"},
+	}
+}
+
+func (r *reader) sftp(v value) string {
+	s := r.url(v, "sftp", "write it as sftp://backup@nas.example.org/srv/muster")
+	if u, err := url.Parse(s); err == nil && s != "" && u.User.Username() == "" {
+		r.fault(v.path, "write it as sftp://backup@"+u.Host+u.Path, "no user")
+	}
+	return s
+}
+
+func (r *reader) s3(v value) string {
+	return r.url(v, "https", "write it as https://s3.example.org/BUCKET/PREFIX")
+}
+
 func (r *reader) backupCopy(v value) BackupCopy {
 	var c BackupCopy
-	r.mapping(v, map[string]func(value){
-		"directory": func(v value) {
-			c.Directory = r.hostPath(v, "write it as /mnt/backups")
-		},
-		"sftp": func(v value) {
-			c.SFTP = r.url(v, "sftp", "write it as sftp://backup@nas.example.org/srv/muster")
-			if u, err := url.Parse(c.SFTP); err == nil && c.SFTP != "" && u.User.Username() == "" {
-				r.fault(v.path, "write it as sftp://backup@"+u.Host+u.Path, "no user")
-			}
-		},
-		"hostKey":     func(v value) { c.HostKey = r.hostKey(v) },
-		"s3":          func(v value) { c.S3 = r.url(v, "https", "write it as https://s3.example.org/BUCKET/PREFIX") },
-		"ca":          func(v value) { c.CA = r.hostPath(v, "write it as /etc/muster/backup-ca.crt") },
-		"region":      func(v value) { c.Region = r.text(v) },
-		"keep":        func(v value) { c.Keep = r.keep(v) },
-		"credentials": func(v value) { c.Credentials = r.hostPath(v, "write it as "+backupCredentials) },
-	})
+	r.section(v, c.keys())
 	places := 0
 	for _, place := range []string{c.Directory, c.SFTP, c.S3} {
 		if place != "" {

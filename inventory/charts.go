@@ -21,19 +21,19 @@ import (
 
 // Chart is a release of Helm. It has one of Archive and Chart.
 type Chart struct {
-	Name      string     `yaml:"name"`
-	Namespace string     `yaml:"namespace"`
-	Archive   Attachment `yaml:"archive,omitempty"`
+	Name      string
+	Namespace string
+	Archive   Attachment
 	// Chart is a name in Repository, or an oci:// reference. A control plane downloads it.
-	Chart      string        `yaml:"chart,omitempty"`
-	Repository string        `yaml:"repository,omitempty"`
-	Version    string        `yaml:"version,omitempty"`
-	Values     []Attachment  `yaml:"values,omitempty"` // later ones take precedence
-	Timeout    time.Duration `yaml:"timeout"`
+	Chart      string
+	Repository string
+	Version    string
+	Values     []Attachment // later ones take precedence
+	Timeout    time.Duration
 	// Manifests are applied when the release is ready, so they may have its kinds.
-	Manifests []Attachment `yaml:"manifests,omitempty"`
+	Manifests []Attachment
 	// Wait is false if Helm runs the hooks without waiting for the pods. Nil means true.
-	Wait *bool `yaml:"wait,omitempty"`
+	Wait *bool
 }
 
 // Release returns the namespace and the name, with a slash between them.
@@ -67,39 +67,51 @@ func (r *reader) charts(v value) (all []Chart) {
 	return all
 }
 
+func (c *Chart) keys() []key {
+	return []key{
+		{"name", field(&c.Name, (*reader).dnsName), "", "name of the release; required"},
+		{"namespace", field(&c.Namespace, (*reader).label), "default", "namespace of the release, which is created if it does not exist"},
+		{"archive", attachedRaw(&c.Archive, chartArchive), "", "file from `helm pull` or `helm package`"},
+		{"chart", matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; for a file, use the key archive"), "",
+			"instead of archive: a name in the repository, or an oci:// reference"},
+		{"repository", matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; credentials belong under registries"), "",
+			"URL from which a control plane downloads the chart"},
+		{"version", matching(&c.Version, chartVersion, "invalid chart version", "write an exact one, such as 1.2.3"), "",
+			"exact version of the chart; required if chart is set"},
+		{"values", field(&c.Values, (*reader).valueFiles), "", "files with values; later ones take precedence"},
+		{"timeout", field(&c.Timeout, (*reader).seconds), "10m", "how long Helm waits for the release's pods and hooks"},
+		{"manifests", field(&c.Manifests, (*reader).manifests), "", "files or directories of API objects, which are applied when the release is ready"},
+		{"wait", optionalFlag(&c.Wait), "true", "whether Helm waits for the pods before it runs the hooks; set it to false if the pods wait for a hook"},
+	}
+}
+
 func (r *reader) chart(v value) Chart {
 	c := Chart{Namespace: "default", Timeout: 10 * time.Minute}
-	matching := func(to *string, form *regexp.Regexp, problem, hint string) func(value) {
-		return func(v value) {
-			if *to = r.text(v); *to != "" && !form.MatchString(*to) {
-				r.fault(v.path, hint, "%s", problem) // without the value, which may have a password
-			}
-		}
-	}
-	r.mapping(v, map[string]func(value){
-		"name":       func(v value) { c.Name = r.dnsName(v) },
-		"namespace":  func(v value) { c.Namespace = r.label(v) },
-		"archive":    func(v value) { c.Archive = r.rawAttachment(v, chartArchive) },
-		"chart":      matching(&c.Chart, chartName, "invalid chart name", "write it as cilium or oci://registry.example.org/cilium; for a file, use the key archive"),
-		"repository": matching(&c.Repository, chartServer, "invalid repository URL", "write it as https://charts.example.org; credentials belong under registries"),
-		"version":    matching(&c.Version, chartVersion, "invalid chart version", "write an exact one, such as 1.2.3"),
-		"timeout":    func(v value) { c.Timeout = r.seconds(v) },
-		"manifests":  func(v value) { c.Manifests = r.manifests(v) },
-		"wait": func(v value) {
-			if wait, ok := r.boolean(v); ok && !wait {
-				c.Wait = &wait
-			}
-		},
-		"values": func(v value) {
-			if follow(v.node).Kind == yaml.MappingNode {
-				r.fault(v.path, "move them into a file, and write [values.yaml]", "expected a list of files, not inline values")
-				return
-			}
-			c.Values = r.attachments(v, chartValues)
-		},
-	})
+	r.section(v, c.keys())
 	r.require(v.path, "name")
+	if c.Wait != nil && *c.Wait {
+		c.Wait = nil
+	}
 	return c
+}
+
+// matching binds a key whose text has a form. The fault lacks the text, which may have a password.
+func matching(to *string, form *regexp.Regexp, problem, hint string) binding {
+	return field(to, func(r *reader, v value) string {
+		s := r.text(v)
+		if s != "" && !form.MatchString(s) {
+			r.fault(v.path, hint, "%s", problem)
+		}
+		return s
+	})
+}
+
+func (r *reader) valueFiles(v value) []Attachment {
+	if follow(v.node).Kind == yaml.MappingNode {
+		r.fault(v.path, "move them into a file, and write [values.yaml]", "expected a list of files, not inline values")
+		return nil
+	}
+	return r.attachments(v, chartValues)
 }
 
 // chartArchive returns why a file is no chart. Helm checks its content.

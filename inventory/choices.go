@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/text/nearest"
 )
 
@@ -43,20 +44,20 @@ const (
 	Runc       = "runc"   // containerd's own, one process for each pod
 )
 
-// choice returns a function that reads one of some words.
-func (r *reader) choice(to *string, what string, words ...string) func(value) {
-	return func(v value) {
+// choice binds a key that has one of some words.
+func choice(to *string, what string, words ...string) binding {
+	return field(to, func(r *reader, v value) string {
 		s := r.text(v)
 		if s == "" || slices.Contains(words, s) {
-			*to = s
-			return
+			return s
 		}
 		hint := "write " + alternatives(words)
 		if near := nearest.One(s, words); near != "" {
 			hint = "did you mean " + near + "?"
 		}
 		r.fault(v.path, hint, "%q is not %s", s, what)
-	}
+		return *to
+	}).shaped(shape.OneOf(words...))
 }
 
 func alternatives(words []string) string {

@@ -16,14 +16,14 @@ import (
 
 // Containerd is what the file adds to the configuration of the container runtime.
 type Containerd struct {
-	DropIns  []Attachment       `yaml:"dropIns,omitempty"`  // later ones take precedence
-	Runtimes map[string]Runtime `yaml:"runtimes,omitempty"` // by the name of their RuntimeClass
+	DropIns  []Attachment       // later ones take precedence
+	Runtimes map[string]Runtime // by the name of their RuntimeClass
 }
 
 // Runtime is a handler of containerd whose program is on the host. It has one of its fields.
 type Runtime struct {
-	Binary string `yaml:"binary,omitempty"` // path of a program with the command line of runc
-	Type   string `yaml:"type,omitempty"`   // of a shim, such as io.containerd.runsc.v1
+	Binary string // path of a program with the command line of runc
+	Type   string // of a shim, such as io.containerd.runsc.v1
 }
 
 // RuntimeLabel returns the label of the nodes that have a runtime. Its value is "true".
@@ -31,28 +31,39 @@ func RuntimeLabel(name string) string { return "runtime.muster/" + name }
 
 var shimType = regexp.MustCompile(`^([a-z0-9-]+\.){2,}v[0-9]+$`)
 
-func (r *reader) containerd(v value) Containerd {
-	c := Containerd{Runtimes: make(map[string]Runtime)}
-	r.mapping(v, map[string]func(value){
-		"dropIns": func(v value) { c.DropIns = r.attachments(v, dropIn) },
-		"runtimes": func(v value) {
-			r.entries(v, "runtimes", "crun: {binary: /usr/bin/crun}", func(name string, v value) { c.Runtimes[name] = r.handler(name, v) })
-		},
-	})
-	c.Runtimes = orNil(c.Runtimes)
-	return c
+func (c *Containerd) keys() []key {
+	return []key{
+		{"dropIns", field(&c.DropIns, (*reader).dropIns), "", "TOML files in containerd's configuration format, version 3; later files take precedence"},
+		{"runtimes", namedSections("containerd.runtimes", &c.Runtimes, (*reader).handlers), "", "more runtimes, by the name of their RuntimeClass"},
+	}
+}
+
+func (r *reader) dropIns(v value) []Attachment { return r.attachments(v, dropIn) }
+
+func (r *reader) handlers(v value) map[string]Runtime {
+	all := map[string]Runtime{}
+	r.entries(v, "runtimes", "crun: {binary: /usr/bin/crun}", func(name string, v value) { all[name] = r.handler(name, v) })
+	return orNil(all)
+}
+
+func (r *Runtime) keys() []key {
+	return []key{
+		{"binary", field(&r.Binary, (*reader).lastingPath), "", "path of a runc-compatible runtime, such as /usr/bin/crun"},
+		{"type", field(&r.Type, (*reader).shimType), "", "containerd runtime type, such as io.containerd.runsc.v1, instead of binary"},
+	}
+}
+
+func (r *reader) shimType(v value) string {
+	s := r.text(v)
+	if s != "" && !shimType.MatchString(s) {
+		r.fault(v.path, "write it as io.containerd.runsc.v1", "invalid shim type %q", s)
+	}
+	return s
 }
 
 func (r *reader) handler(name string, v value) Runtime {
 	var h Runtime
-	r.mapping(v, map[string]func(value){
-		"binary": func(v value) { h.Binary = r.lastingPath(v) },
-		"type": func(v value) {
-			if h.Type = r.text(v); h.Type != "" && !shimType.MatchString(h.Type) {
-				r.fault(v.path, "write it as io.containerd.runsc.v1", "invalid shim type %q", h.Type)
-			}
-		},
-	})
+	r.section(v, h.keys())
 	switch {
 	case len(content.IsDNS1123Label(name)) > 0:
 		r.fault(v.path, "use letters a-z, digits and -", "invalid runtime name %q", name)
@@ -64,10 +75,10 @@ func (r *reader) handler(name string, v value) Runtime {
 	return h
 }
 
-// table is a TOML table with keys that only containerd knows.
-type table = map[string]any
+// tomlTable is a TOML table with keys that only containerd knows.
+type tomlTable = map[string]any
 
-func parseTOML(text string) (t table, err error) {
+func parseTOML(text string) (t tomlTable, err error) {
 	err = toml.Unmarshal([]byte(text), &t)
 	if at, is := errors.AsType[*toml.DecodeError](err); is {
 		line, _ := at.Position()
@@ -85,7 +96,7 @@ func dropIn(text []byte) (problem, hint string) {
 	if t["version"] != int64(3) {
 		return "does not have `version = 3`", "in that version, runtimes are below plugins.\"io.containerd.cri.v1.runtime\""
 	}
-	grpc, _ := t["grpc"].(table)
+	grpc, _ := t["grpc"].(tomlTable)
 	switch {
 	case t["root"] != nil:
 		return "sets root", "write dataDirs: {containerd: ...}"
@@ -99,13 +110,13 @@ func dropIn(text []byte) (problem, hint string) {
 
 // TOML returns the runtimes and all drop-ins as one drop-in.
 func (c Containerd) TOML() ([]byte, error) {
-	all := table{"version": 3}
+	all := tomlTable{"version": 3}
 	for name, r := range c.Runtimes {
-		handler := table{"runtime_type": r.Type}
+		handler := tomlTable{"runtime_type": r.Type}
 		if r.Binary != "" {
-			handler = table{"runtime_type": "io.containerd.runc.v2", "options": table{"BinaryName": r.Binary, "SystemdCgroup": true}}
+			handler = tomlTable{"runtime_type": "io.containerd.runc.v2", "options": tomlTable{"BinaryName": r.Binary, "SystemdCgroup": true}}
 		}
-		all = over(all, table{"plugins": table{"io.containerd.cri.v1.runtime": table{"containerd": table{"runtimes": table{name: handler}}}}})
+		all = over(all, tomlTable{"plugins": tomlTable{"io.containerd.cri.v1.runtime": tomlTable{"containerd": tomlTable{"runtimes": tomlTable{name: handler}}}}})
 	}
 	for _, file := range c.DropIns {
 		t, err := parseTOML(file.Text)

@@ -12,41 +12,46 @@ import (
 
 // DNS is what the cluster's DNS answers besides the names of Services and pods.
 type DNS struct {
-	Upstream []netip.AddrPort            `yaml:"upstream,omitempty,flow"` // none: the name servers of the hosts
-	Zones    map[string][]netip.AddrPort `yaml:"zones,omitempty"`         // name servers by domain
-	Hosts    map[string][]netip.Addr     `yaml:"hosts,omitempty"`         // addresses by name
+	Upstream []netip.AddrPort            // none: the name servers of the hosts
+	Zones    map[string][]netip.AddrPort // name servers by domain
+	Hosts    map[string][]netip.Addr     // addresses by name
 	// ConfigMap is one in kube-system that others may edit. Its keys *.override are imported into CoreDNS' server
 	// block, and *.server after it.
-	ConfigMap string `yaml:"configMap,omitempty"`
+	ConfigMap string
 }
 
-func (r *reader) dns(v value) DNS {
-	var d DNS
-	r.mapping(v, map[string]func(value){
-		"upstream": func(v value) { d.Upstream = r.nameServers(v) },
-		"zones":    func(v value) { d.Zones = byDomain(r, v, "corp.example: [10.0.0.2]", r.nameServers) },
-		"hosts":    func(v value) { d.Hosts = byDomain(r, v, "db.corp.example: [10.0.0.7]", r.dnsAddresses) },
-		"configMap": func(v value) {
-			if d.ConfigMap = r.dnsName(v); d.ConfigMap == "coredns" {
-				r.fault(v.path, "write coredns-custom", "muster writes this ConfigMap")
+func (d *DNS) keys() []key {
+	return []key{
+		{"upstream", field(&d.Upstream, (*reader).nameServers).inOneLine(), "", "name servers for names outside the cluster; default: the hosts' name servers"},
+		{"zones", byDomain(&d.Zones, "corp.example: [10.0.0.2]", (*reader).nameServers), "", "name servers for particular domains, by domain"},
+		{"hosts", byDomain(&d.Hosts, "db.corp.example: [10.0.0.7]", (*reader).dnsAddresses), "", "static records: IP addresses, by host name"},
+		{"configMap", field(&d.ConfigMap, (*reader).dnsConfigMap), "",
+			"ConfigMap in kube-system with your own CoreDNS configuration, under keys that end in .server or .override"},
+	}
+}
+
+func (r *reader) dnsConfigMap(v value) string {
+	name := r.dnsName(v)
+	if name == "coredns" {
+		r.fault(v.path, "write coredns-custom", "muster writes this ConfigMap")
+	}
+	return name
+}
+
+// byDomain binds a mapping whose keys are DNS names.
+func byDomain[T any](to *map[string][]T, example string, read func(*reader, value) []T) binding {
+	return field(to, func(r *reader, v value) map[string][]T {
+		all := make(map[string][]T)
+		r.entries(v, "DNS names", example, func(name string, v value) {
+			all[name] = read(r, v)
+			if len(content.IsDNS1123Subdomain(name)) > 0 {
+				r.fault(v.path, "write it in lower case, without a star and without a dot at its end", "invalid DNS name %q", name)
+			} else if len(all[name]) == 0 && r.clean(v.path) {
+				r.fault(v.path, "write it as "+example, "no address")
 			}
-		},
+		})
+		return orNil(all)
 	})
-	return d
-}
-
-// byDomain reads a mapping whose keys are DNS names.
-func byDomain[T any](r *reader, v value, example string, read func(value) []T) map[string][]T {
-	all := make(map[string][]T)
-	r.entries(v, "DNS names", example, func(name string, v value) {
-		all[name] = read(v)
-		if len(content.IsDNS1123Subdomain(name)) > 0 {
-			r.fault(v.path, "write it in lower case, without a star and without a dot at its end", "invalid DNS name %q", name)
-		} else if len(all[name]) == 0 && r.clean(v.path) {
-			r.fault(v.path, "write it as "+example, "no address")
-		}
-	})
-	return orNil(all)
 }
 
 func (r *reader) dnsAddresses(v value) (all []netip.Addr) {

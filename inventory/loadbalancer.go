@@ -64,19 +64,33 @@ type rangeText struct {
 	text, path string
 }
 
-func (r *reader) loadBalancer(v value, pool *[]rangeText) LoadBalancer {
+// MarshalYAML returns the text of String.
+func (r AddressRange) MarshalYAML() (any, error) { return r.String(), nil }
+
+func (l *LoadBalancer) keys() []key {
+	return []key{
+		{"addresses", field(&l.Addresses, func(r *reader, v value) []AddressRange { return r.addressRanges(v, &r.placed.pool) }).inOneLine(), "",
+			"address ranges, such as 10.0.0.200-10.0.0.250; required"},
+		{"bgp", section("loadBalancer.bgp", &l.BGP, (*reader).bgp), "", "announce the addresses to routers, instead of answering ARP"},
+	}
+}
+
+func (r *reader) loadBalancer(v value) LoadBalancer {
 	var l LoadBalancer
-	r.mapping(v, map[string]func(value){
-		"addresses": func(v value) { r.list(v, func(v value) { *pool = r.addressRange(v, *pool) }) },
-		"bgp":       func(v value) { l.BGP = r.bgp(v) },
-	})
-	if len(*pool) == 0 && r.clean(child(v.path, "addresses")) && !slices.Contains(r.keyless, v.path) {
+	r.section(v, l.keys())
+	if len(l.Addresses) == 0 && r.clean(child(v.path, "addresses")) && !slices.Contains(r.keyless, v.path) {
 		r.fault(v.path, "write addresses: [10.0.0.200-10.0.0.250]", "no addresses")
 	}
-	for _, one := range *pool {
-		l.Addresses = append(l.Addresses, one.AddressRange)
-	}
 	return l
+}
+
+// addressRanges reads a list, and keeps it in written for the later checks.
+func (r *reader) addressRanges(v value, written *[]rangeText) (all []AddressRange) {
+	r.list(v, func(v value) { *written = r.addressRange(v, *written) })
+	for _, one := range *written {
+		all = append(all, one.AddressRange)
+	}
+	return all
 }
 
 // addressRange reads a range, a CIDR or one address.
@@ -127,12 +141,16 @@ func lastAddress(p netip.Prefix) netip.Addr {
 	return last
 }
 
+func (b *BGP) keys() []key {
+	return []key{
+		{"asn", field(&b.ASN, (*reader).asn), "", "autonomous system number of the nodes; required"},
+		{"peers", sections("loadBalancer.bgp.peers", &b.Peers, (*reader).bgpPeers), "", "routers; required"},
+	}
+}
+
 func (r *reader) bgp(v value) BGP {
 	var b BGP
-	r.mapping(v, map[string]func(value){
-		"asn":   func(v value) { b.ASN = r.asn(v) },
-		"peers": func(v value) { r.list(v, func(v value) { b.Peers = append(b.Peers, r.bgpPeer(v, b.Peers)) }) },
-	})
+	r.section(v, b.keys())
 	r.require(v.path, "asn")
 	if len(b.Peers) == 0 && r.clean(child(v.path, "peers")) && !slices.Contains(r.keyless, v.path) {
 		r.fault(v.path, "write peers: [{address: 10.0.0.1, asn: 64512}]", "no peers")
@@ -140,29 +158,38 @@ func (r *reader) bgp(v value) BGP {
 	return b
 }
 
-func (r *reader) bgpPeer(v value, before []BGPPeer) BGPPeer {
-	var p BGPPeer
-	r.mapping(v, map[string]func(value){
-		"address": func(v value) {
-			s := r.text(v)
-			a, err := netip.ParseAddr(s)
-			switch {
-			case s == "":
-			case err != nil || !a.Is4() || !a.IsGlobalUnicast():
-				r.fault(v.path, "write the IPv4 address at which the router accepts BGP sessions", "%q is not the IPv4 address of a router", s)
-			case slices.ContainsFunc(before, func(other BGPPeer) bool { return other.Address == a }):
-				r.fault(v.path, "remove one", "%s is given twice", a)
-			default:
-				p.Address = a
-			}
-		},
-		"asn":  func(v value) { p.ASN = r.asn(v) },
-		"port": func(v value) { p.Port = r.port(v) },
+func (p *BGPPeer) keys() []key {
+	return []key{
+		{"address", field(&p.Address, (*reader).router), "", "IPv4 address of the router; required"},
+		{"asn", field(&p.ASN, (*reader).asn), "", "autonomous system number of the router; required"},
+		{"port", field(&p.Port, (*reader).port), "179", "BGP port of the router"},
+	}
+}
+
+func (r *reader) bgpPeers(v value) (all []BGPPeer) {
+	r.list(v, func(v value) {
+		var p BGPPeer
+		r.section(v, p.keys())
+		if p.Address.IsValid() && slices.ContainsFunc(all, func(other BGPPeer) bool { return other.Address == p.Address }) {
+			r.fault(child(v.path, "address"), "remove one", "%s is given twice", p.Address)
+			p.Address = netip.Addr{}
+		}
+		r.require(v.path, "address")
+		r.require(v.path, "asn")
+		p.Port = cmp.Or(p.Port, 179)
+		all = append(all, p)
 	})
-	r.require(v.path, "address")
-	r.require(v.path, "asn")
-	p.Port = cmp.Or(p.Port, 179)
-	return p
+	return all
+}
+
+func (r *reader) router(v value) netip.Addr {
+	s := r.text(v)
+	a, err := netip.ParseAddr(s)
+	if s != "" && (err != nil || !a.Is4() || !a.IsGlobalUnicast()) {
+		r.fault(v.path, "write the IPv4 address at which the router accepts BGP sessions", "%q is not the IPv4 address of a router", s)
+		return netip.Addr{}
+	}
+	return a
 }
 
 // asn reads the number of an autonomous system (RFC 6793).
@@ -247,35 +274,4 @@ func addressesIn(r *reader, f file) []addressText {
 		}
 	}
 	return all
-}
-
-type normalLoadBalancer struct {
-	Addresses []string   `yaml:"addresses,flow"`
-	BGP       *normalBGP `yaml:"bgp,omitempty"`
-}
-
-type normalBGP struct {
-	ASN   uint32          `yaml:"asn"`
-	Peers []normalBGPPeer `yaml:"peers"`
-}
-
-type normalBGPPeer struct {
-	Address netip.Addr `yaml:"address"`
-	ASN     uint32     `yaml:"asn"`
-	Port    int        `yaml:"port"`
-}
-
-// normal returns nil if there is no load balancer.
-func (l LoadBalancer) normal() *normalLoadBalancer {
-	if len(l.Addresses) == 0 {
-		return nil
-	}
-	n := &normalLoadBalancer{Addresses: texts(l.Addresses)}
-	if l.BGP.ASN != 0 {
-		n.BGP = &normalBGP{ASN: l.BGP.ASN}
-		for _, p := range l.BGP.Peers {
-			n.BGP.Peers = append(n.BGP.Peers, normalBGPPeer(p))
-		}
-	}
-	return n
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -195,15 +194,20 @@ func syntaxFault(data []byte, err error) *Fault {
 
 // file is the content of the file before defaults are filled in.
 type file struct {
-	inv      Inventory // without hosts
-	ssh      sshText
+	inv Inventory // without hosts
+	ssh sshText
+	placedAddresses
+	hosts []hostText
+	pools []poolText
+	// impliesLocalPath reports whether inv has that add-on only because another one needs a volume.
+	impliesLocalPath bool
+}
+
+// placedAddresses are the addresses of the file that belong to no host, with their paths.
+type placedAddresses struct {
 	vip      []addressText
 	pool     []rangeText // of the load balancer
 	underlay []rangeText
-	hosts    []hostText
-	pools    []poolText
-	// impliesLocalPath reports whether inv has that add-on only because another one needs a volume.
-	impliesLocalPath bool
 }
 
 // hostText is a host as written, with its path in the file.
@@ -224,41 +228,8 @@ func (r *reader) file(root *yaml.Node) file {
 	var f file
 	r.attached = make(map[string]string)
 	r.version = versionOf(root)
-	r.mapping(value{"", root}, r.withSettings(&f.inv.Settings, map[string]func(value){
-		"apiVersion": r.apiVersion,
-		"from":       r.from,
-		"cluster":    func(v value) { f.inv.Cluster = r.label(v) },
-		"kubernetes": func(v value) { f.inv.Kubernetes = r.kubernetes(v) },
-		"labels":     func(v value) { f.inv.Labels = orNil(r.labels(v, nil)) },
-		"bundleKeys": func(v value) {
-			r.list(v, func(v value) {
-				if key := r.hostKey(v); key != "" {
-					f.inv.BundleKeys = append(f.inv.BundleKeys, key)
-				}
-			})
-		},
-		"shareBundle": r.choice(&f.inv.ShareBundle, "a choice", ShareAuto, ShareAlways, ShareNever),
-
-		"size":    func(v value) { f.inv.Expected = r.number(v) },
-		"runtime": r.runtime,
-		"shim":    r.choice(&f.inv.Shim, "a shim", MusterShim, Runc),
-		"network": func(v value) { f.inv.Network = r.network(v, &f.underlay) },
-		"api":     func(v value) { f.inv.API = r.api(v, &f.vip) },
-		"proxy":   func(v value) { f.inv.Proxy = r.proxy(v) },
-		"etcd":    func(v value) { f.inv.EtcdQuota = r.etcd(v) },
-		"backup":  func(v value) { f.inv.Backup = r.backup(v) },
-		"standby": func(v value) { f.inv.Standby = r.standby(v) },
-		"addons":  func(v value) { f.inv.Addons = r.addons(v) },
-		"ssh":     func(v value) { f.ssh = r.ssh(v, defaultsOnly) },
-		"hosts":   func(v value) { r.list(v, func(v value) { f.hosts = append(f.hosts, r.host(v)) }) },
-		"pools":   func(v value) { r.list(v, func(v value) { f.pools = append(f.pools, r.pool(v)) }) },
-
-		"loadBalancer":       func(v value) { f.inv.LoadBalancer = r.loadBalancer(v, &f.pool) },
-		"certificates":       func(v value) { f.inv.Certificates = r.certificates(v) },
-		"podSecurity":        func(v value) { f.inv.PodSecurity = r.podSecurity(v) },
-		"registries":         func(v value) { f.inv.Registries = r.registries(v) },
-		"podEvictionTimeout": func(v value) { f.inv.PodEvictionTimeout = r.seconds(v) },
-	}))
+	r.section(value{"", root}, f.keys())
+	f.placedAddresses = r.placed
 	return f
 }
 
@@ -267,108 +238,4 @@ func versionOf(root *yaml.Node) string {
 	var f struct{ Kubernetes string }
 	_ = root.Decode(&f) // faults are reported when the file is read
 	return f.Kubernetes
-}
-
-// from reads the name of the base file, which withBases has joined with this one.
-func (r *reader) from(v value) {
-	if r.text(v) != "" && r.dir == "" {
-		r.fault(v.path, "`muster inventory show` prints both in one", "an inventory that is not read from a file cannot have a base file")
-	}
-}
-
-func (r *reader) apiVersion(v value) {
-	if s := r.text(v); s != "" && s != APIVersion {
-		r.fault(v.path, "write apiVersion: "+APIVersion, "%q is not a version this program reads", s)
-	}
-}
-
-func (r *reader) network(v value, underlay *[]rangeText) Network {
-	var n Network
-	r.mapping(v, map[string]func(value){
-		"pods":     func(v value) { r.list(v, func(v value) { n.Pods = r.prefix(v, n.Pods) }) },
-		"services": func(v value) { r.list(v, func(v value) { n.Services = r.prefix(v, n.Services) }) },
-		"nodeMask": func(v value) { n.NodeMask = r.nodeMask(v) },
-		"domain":   func(v value) { n.Domain = r.dnsName(v) },
-		"cni":      func(v value) { n.CNI = r.cni(v) },
-		"underlay": func(v value) { n.Underlay = r.underlay(v, underlay) },
-
-		"manifests": func(v value) {
-			r.list(v, func(v value) {
-				if f := r.textFile(v, manifest); f.Path != "" {
-					n.Manifests = append(n.Manifests, f)
-				}
-			})
-		},
-		"backend":       r.choice(&n.Backend, "a backend of flannel", VXLAN, HostGateway, WireGuard),
-		"encapsulation": func(v value) { n.Encapsulation = r.encapsulation(v) },
-		"proxy":         r.choice(&n.Proxy, "a service proxy", MusterProxy, KubeProxy, NoProxy),
-		"kubeProxyMode": r.choice(&n.KubeProxyMode, "a mode of kube-proxy", KubeProxyModes()...),
-		"openFirewall": func(v value) {
-			if open, ok := r.boolean(v); ok {
-				n.OpenFirewall = &open
-			}
-		},
-	})
-	return n
-}
-
-func (r *reader) api(v value, vip *[]addressText) API {
-	var a API
-	r.mapping(v, map[string]func(value){
-		"endpoint":    func(v value) { a.Endpoint = r.endpoint(v) },
-		"vip":         func(v value) { *vip = r.vip(v) },
-		"externalIPs": func(v value) { a.ExternalIPs, _ = r.boolean(v) },
-		"oidc":        func(v value) { a.OIDC = r.oidc(v) },
-		"audit":       func(v value) { a.Audit = r.audit(v) },
-		"events":      r.choice(&a.Events, "a place for Events", SharedEvents, SeparateEvents),
-		"names":       func(v value) { a.Names = r.namesOrAddresses(v) },
-
-		"serviceAccountIssuers": func(v value) { a.ServiceAccountIssuers = r.tokenIssuers(v) },
-	})
-	for _, address := range *vip {
-		a.VIP = append(a.VIP, address.Addr)
-	}
-	return a
-}
-
-func (r *reader) certificates(v value) Certificates {
-	var c Certificates
-	r.mapping(v, map[string]func(value){
-		"validity": func(v value) { c.Validity = r.validity(v) },
-		"ca":       func(v value) { c.CA = r.ca(v) },
-	})
-	return c
-}
-
-// nodeKeys returns the keys that hosts and pools share.
-func (r *reader) nodeKeys(h *Host) map[string]func(value) {
-	return r.withSetup(&h.Setup, map[string]func(value){
-		"region":  func(v value) { h.Region = r.labelValue(v) },
-		"zone":    func(v value) { h.Zone = r.labelValue(v) },
-		"rack":    func(v value) { h.Rack = r.labelValue(v) },
-		"labels":  func(v value) { h.Labels = r.labels(v, reservedLabels) },
-		"taints":  func(v value) { r.list(v, func(v value) { h.Taints = r.taint(v, h.Taints) }) },
-		"sysctl":  func(v value) { h.Sysctl = r.sysctl(v) },
-		"kubelet": func(v value) { h.Kubelet = r.kubelet(v) },
-	})
-}
-
-func (r *reader) host(v value) hostText {
-	h := hostText{path: v.path}
-	keys := r.nodeKeys(&h.Host)
-	maps.Copy(keys, map[string]func(value){
-		"name":    func(v value) { h.Name = r.nodeName(v) },
-		"address": func(v value) { h.addresses = r.hostAddresses(v) },
-		"roles":   func(v value) { r.list(v, func(v value) { h.Roles = r.role(v, h.Roles) }) },
-		"names":   func(v value) { h.Names = r.namesOrAddresses(v) },
-		"ssh":     func(v value) { h.ssh = r.ssh(v, oneHost) },
-	})
-	r.mapping(v, keys)
-	if len(h.addresses) > 0 {
-		h.Address = h.addresses[0].Addr
-	}
-	if len(h.addresses) > 1 {
-		h.Second = h.addresses[1].Addr
-	}
-	return h
 }

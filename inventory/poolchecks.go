@@ -101,16 +101,16 @@ func checkPoolKey(r *reader, f file, p poolText) {
 func checkSpares(r *reader, p poolText, used map[netip.Addr]string) {
 	for i, m := range p.machines {
 		spare := p.Machines[i]
-		if len(m.addresses) == 0 {
+		if len(m.written.addresses) == 0 {
 			continue
 		}
 		if err := p.CheckAddresses(spare.Addresses); err != nil && len(p.Subnets) > 0 {
-			r.fault(child(m.path, "address"), "", "%v", err)
+			r.fault(child(m.written.path, "address"), "", "%v", err)
 		}
-		if !r.given(child(m.path, "hostKey")) && p.template.ssh.FirstContact != AcceptNew {
-			r.fault(m.path, "add it, or set ssh.firstContact to accept-new", "hostKey is missing")
+		if !r.given(child(m.written.path, "hostKey")) && p.template.ssh.FirstContact != AcceptNew {
+			r.fault(m.written.path, "add it, or set ssh.firstContact to accept-new", "hostKey is missing")
 		}
-		for _, a := range m.addresses {
+		for _, a := range m.written.addresses {
 			if first, again := used[a.Addr]; again {
 				r.fault(a.path, "give each machine its own", "address %s is that of %s too", a.Addr, r.at(first))
 			}

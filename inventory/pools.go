@@ -5,7 +5,6 @@ package inventory
 import (
 	"bytes"
 	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -34,15 +33,15 @@ type Pool struct {
 
 // Capacity is the size of a machine, in quantities of Kubernetes.
 type Capacity struct {
-	CPU    int    `yaml:"cpu"`
-	Memory string `yaml:"memory"`
-	Disk   string `yaml:"disk"`
+	CPU    int
+	Memory string
+	Disk   string
 }
 
 // SpareMachine is a running machine that a pool may use.
 type SpareMachine struct {
-	Addresses []netip.Addr `yaml:"address,flow"`
-	HostKey   string       `yaml:"hostKey,omitempty"`
+	Addresses []netip.Addr
+	HostKey   string
 }
 
 // PoolLabel is the label of a node whose value is the name of its pool.
@@ -90,28 +89,50 @@ func (i Inventory) MostHosts() int {
 type poolText struct {
 	Pool
 	template hostText
-	machines []hostText // only with addresses
+	machines []machineText
+}
+
+func (p *poolText) keys() []key {
+	return slices.Concat([]key{
+		{"name", field(&p.Name, (*reader).label), "", "name of the pool, with which the names of its members begin; required"},
+		{"min", field(&p.Min, (*reader).count).as(p.Min), "0", "smallest size"},
+		{"max", field(&p.Max, (*reader).count).as(p.Max), "", "largest size; required"},
+		{"subnet", field(&p.Subnets, (*reader).subnets).shaped(textOrList).inOneLine(), "",
+			"CIDR that contains the addresses of all members, one of each IP family; required"},
+		{"arch", choice(&p.Arch, "an architecture", "amd64", "arm64"), "amd64", "architecture of the machines"},
+		{"capacity", section("pools.capacity", &p.Capacity, (*reader).capacity), "", "size of one machine, which cluster-autoscaler needs while the pool is empty"},
+		{"driver", attached(&p.Driver, driverScript), "", "script that creates, lists and deletes machines (`muster help pool-drivers`)"},
+		{"machines", sections("pools.machines", &p.machines, each((*reader).spareMachine)), "", "spare machines, for a pool without a driver"},
+		{"replaceAfter", field(&p.ReplaceAfter, (*reader).seconds), "10m", "how long a member may be NotReady before it is replaced"},
+	}, p.template.placeKeys(), p.template.nodeKeys("each member"), []key{
+		{"ssh", section("ssh", &p.template.ssh, (*reader).commonSSH), "",
+			"SSH settings for the members; key is required, and the control planes get a copy of that key"},
+	})
 }
 
 func (r *reader) pool(v value) poolText {
 	p := poolText{Pool: Pool{Arch: "amd64", ReplaceAfter: defaultReplaceAfter}, template: hostText{path: v.path}}
-	keys := r.nodeKeys(&p.template.Host)
-	maps.Copy(keys, map[string]func(value){
-		"name":         func(v value) { p.Name = r.label(v) },
-		"min":          func(v value) { p.Min = r.count(v) },
-		"max":          func(v value) { p.Max = r.count(v) },
-		"subnet":       func(v value) { r.oneOrList(v, func(v value) { p.Subnets = r.prefix(v, p.Subnets) }) },
-		"arch":         r.choice(&p.Arch, "an architecture", "amd64", "arm64"),
-		"capacity":     func(v value) { p.Capacity = r.capacity(v) },
-		"driver":       func(v value) { p.Driver = r.attachment(v, driverScript) },
-		"machines":     func(v value) { r.list(v, func(v value) { r.spareMachine(v, &p) }) },
-		"replaceAfter": func(v value) { p.ReplaceAfter = r.seconds(v) },
-		"ssh":          func(v value) { p.template.ssh = r.ssh(v, defaultsOnly) },
-	})
-	r.mapping(v, keys)
+	r.section(v, p.keys())
 	p.template.Roles = []Role{Worker}
 	p.template.Pool = p.Name
+	for _, m := range p.machines {
+		p.Machines = append(p.Machines, m.SpareMachine)
+	}
 	return p
+}
+
+// text returns the pool as it is written.
+func (p Pool) text() poolText {
+	written := poolText{Pool: p, template: p.Template.text()}
+	for _, m := range p.Machines {
+		written.machines = append(written.machines, machineText{SpareMachine: m})
+	}
+	return written
+}
+
+func (r *reader) subnets(v value) (all []netip.Prefix) {
+	r.oneOrList(v, func(v value) { all = r.prefix(v, all) })
+	return all
 }
 
 // count reads a whole number that may be 0.
@@ -125,32 +146,43 @@ func (r *reader) count(v value) int {
 	return int(n)
 }
 
+func (c *Capacity) keys() []key {
+	return []key{
+		{"cpu", field(&c.CPU, (*reader).number), "", "number of cores; required"},
+		{"memory", quantity(&c.Memory, memoryQuantity, "32Gi"), "", "memory, such as 32Gi; required"},
+		{"disk", quantity(&c.Disk, memoryQuantity, "100Gi"), "", "size of the file system with /var/lib/kubelet, such as 100Gi; required"},
+	}
+}
+
 func (r *reader) capacity(v value) Capacity {
 	var c Capacity
-	r.mapping(v, map[string]func(value){
-		"cpu":    func(v value) { c.CPU = r.number(v) },
-		"memory": func(v value) { c.Memory = r.quantity(v, memoryQuantity, "32Gi") },
-		"disk":   func(v value) { c.Disk = r.quantity(v, memoryQuantity, "100Gi") },
-	})
+	r.section(v, c.keys())
 	for _, key := range []string{"cpu", "memory", "disk"} {
 		r.require(v.path, key)
 	}
 	return c
 }
 
-func (r *reader) spareMachine(v value, p *poolText) {
-	var m SpareMachine
-	written := hostText{path: v.path}
-	r.mapping(v, map[string]func(value){
-		"address": func(v value) { written.addresses = r.hostAddresses(v) },
-		"hostKey": func(v value) { m.HostKey = r.hostKey(v) },
-	})
-	r.require(v.path, "address")
-	for _, a := range written.addresses {
-		m.Addresses = append(m.Addresses, a.Addr)
+// machineText is a spare machine as it is written.
+type machineText struct {
+	SpareMachine
+	written hostText // only with addresses
+}
+
+func (m *machineText) keys() []key {
+	return []key{
+		{"address", field(&m.written.addresses, (*reader).hostAddresses).shaped(textOrList).inOneLine().as(m.Addresses), "",
+			"IP address of the machine, one of each IP family; required"},
+		{"hostKey", field(&m.HostKey, (*reader).hostKey), "", "the machine's public SSH key; required unless ssh.firstContact is accept-new"},
 	}
-	p.Machines = append(p.Machines, m)
-	p.machines = append(p.machines, written)
+}
+
+func (r *reader) spareMachine(v value) machineText {
+	m := machineText{written: hostText{path: v.path}}
+	r.section(v, m.keys())
+	r.require(v.path, "address")
+	m.Addresses = addressesOf(m.written.addresses)
+	return m
 }
 
 func driverScript(text []byte) (problem, hint string) {
@@ -191,24 +223,4 @@ func (f file) sortedPools() []Pool {
 	}
 	slices.SortFunc(all, func(a, b Pool) int { return cmp.Compare(a.Name, b.Name) })
 	return all
-}
-
-type normalPool struct {
-	Name         string         `yaml:"name"`
-	Min          int            `yaml:"min"`
-	Max          int            `yaml:"max"`
-	Subnets      []string       `yaml:"subnet,flow"`
-	Arch         string         `yaml:"arch"`
-	Capacity     Capacity       `yaml:"capacity,omitempty"`
-	Driver       string         `yaml:"driver,omitempty"`
-	Machines     []SpareMachine `yaml:"machines,omitempty"`
-	ReplaceAfter string         `yaml:"replaceAfter"`
-	Node         normalNode     `yaml:",inline"`
-}
-
-func (p Pool) normal() normalPool {
-	return normalPool{
-		Name: p.Name, Min: p.Min, Max: p.Max, Subnets: texts(p.Subnets), Arch: p.Arch, Capacity: p.Capacity,
-		Driver: p.Driver.Path, Machines: p.Machines, ReplaceAfter: p.ReplaceAfter.String(), Node: p.Template.normalNode(),
-	}
 }

@@ -19,27 +19,21 @@ type Proxy struct {
 	Except      []string // hosts, domains and CIDRs that are reached directly, sorted
 }
 
+func (p *Proxy) keys() []key {
+	return []key{
+		{"http", field(&p.HTTP, (*reader).proxyURL), "", "proxy URL for HTTP connections"},
+		{"https", field(&p.HTTPS, (*reader).proxyURL), "", "proxy URL for HTTPS connections"},
+		{"except", items(&p.Except, (*reader).exception).inOneLine(), "", "hosts, domains and CIDRs that bypass the proxy"},
+	}
+}
+
 func (r *reader) proxy(v value) Proxy {
 	var p Proxy
 	if s := follow(v.node).Value; s == MusterProxy || s == KubeProxy || s == NoProxy {
 		r.fault(v.path, "write network: {proxy: "+s+"}: this key is the web proxy for pulling images", "%q is a service proxy", s)
 		return p
 	}
-	r.mapping(v, map[string]func(value){
-		"http":  func(v value) { p.HTTP = r.proxyURL(v) },
-		"https": func(v value) { p.HTTPS = r.proxyURL(v) },
-		"except": func(v value) {
-			r.list(v, func(v value) {
-				switch s := r.text(v); {
-				case s == "":
-				case !isException(s):
-					r.fault(v.path, "write registry.example.org, .example.org or 192.0.2.0/24", "%q is not a host, a domain or a CIDR", s)
-				default:
-					p.Except = append(p.Except, s)
-				}
-			})
-		},
-	})
+	r.section(v, p.keys())
 	slices.Sort(p.Except)
 	p.Except = slices.Compact(p.Except)
 	return p
@@ -61,6 +55,15 @@ func (r *reader) proxyURL(v value) string {
 		return s
 	}
 	return ""
+}
+
+func (r *reader) exception(v value) string {
+	s := r.text(v)
+	if s != "" && !isException(s) {
+		r.fault(v.path, "write registry.example.org, .example.org or 192.0.2.0/24", "%q is not a host, a domain or a CIDR", s)
+		return ""
+	}
+	return s
 }
 
 // isException reports whether s can be an element of NO_PROXY

@@ -40,6 +40,7 @@ type reader struct {
 	spreadHosts int // hosts of ranges so far
 	// version is that of Kubernetes, as it is written.
 	version string
+	placed  placedAddresses
 	// disabled are the add-ons with `enabled: false`.
 	disabled []Addon
 	fields   map[string]map[string]any // see known

@@ -87,36 +87,49 @@ func (r Registries) in(dir string) Registries {
 	return r
 }
 
+func (r *Registries) keys() []key {
+	servers := map[string]RegistryServer{}
+	for _, s := range r.Servers {
+		servers[s.Name] = s
+	}
+	byName := namedSections("registries.servers", &servers, nil)
+	return []key{
+		{"only", field(&r.Only, (*reader).allowedRegistries).inOneLine(), "", "registries that hosts may connect to; default: all"},
+		{"mirrors", field(&r.Mirrors, (*reader).mirrors), "", "mirror URLs to try before a registry, by the registry's name; * matches the other registries"},
+		{"servers", field(&r.Servers, (*reader).registryServers).shaped(byName.shape).written(byName.normal), "",
+			"CA and credentials for a registry or a mirror, by its name"},
+	}
+}
+
 func (r *reader) registries(v value) Registries {
 	var all Registries
-	r.mapping(v, map[string]func(value){
-		"only": func(v value) {
-			r.list(v, func(v value) {
-				if name := r.registry(v, r.text(v)); name != "" {
-					all.Only = append(all.Only, name)
-				}
-			})
-			if len(all.Only) == 0 && r.clean(v.path) {
-				r.fault(v.path, "write ["+ClusterRegistry+"] for the add-on registry alone, or remove the key to allow all", "no registry is allowed")
-			}
-		},
-		"mirrors": func(v value) {
-			r.byRegistry(v, "docker.io: [https://mirror.example.org]", func(name string, v value) {
-				var urls []string
-				r.list(v, func(v value) { urls = append(urls, r.mirror(v)) })
-				if all.Mirrors == nil {
-					all.Mirrors = make(map[string][]string)
-				}
-				all.Mirrors[name] = urls
-			})
-		},
-		"servers": func(v value) {
-			r.byRegistry(v, "registry.example.org: {ca: ca.pem}", func(name string, v value) { all.Servers = append(all.Servers, r.registryServer(name, v)) })
-		},
-	})
+	r.section(v, all.keys())
 	slices.Sort(all.Only)
 	all.Only = slices.Compact(all.Only)
 	slices.SortFunc(all.Servers, func(a, b RegistryServer) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+func (r *reader) allowedRegistries(v value) (all []string) {
+	r.list(v, func(v value) {
+		if name := r.registry(v, r.text(v)); name != "" {
+			all = append(all, name)
+		}
+	})
+	if len(all) == 0 && r.clean(v.path) {
+		r.fault(v.path, "write ["+ClusterRegistry+"] for the add-on registry alone, or remove the key to allow all", "no registry is allowed")
+	}
+	return all
+}
+
+func (r *reader) mirrors(v value) map[string][]string {
+	all := map[string][]string{}
+	r.byRegistry(v, "docker.io: [https://mirror.example.org]", func(name string, v value) { all[name] = each((*reader).mirror)(r, v) })
+	return orNil(all)
+}
+
+func (r *reader) registryServers(v value) (all []RegistryServer) {
+	r.byRegistry(v, "registry.example.org: {ca: ca.pem}", func(name string, v value) { all = append(all, r.registryServer(name, v)) })
 	return all
 }
 
@@ -171,21 +184,36 @@ func (r *reader) mirror(v value) string {
 	return ""
 }
 
+func (s *RegistryServer) keys() []key {
+	return []key{
+		{"ca", field(&s.CA, (*reader).caFile), "", "file with the server's CA; default: the system CAs of the hosts"},
+		{"user", field(&s.User, (*reader).registryUser), "", "user name for the registry"},
+		{"password", section("registries.servers.password", &s.Password, (*reader).password), "", "where muster reads the password: a file or an environment variable"},
+	}
+}
+
+func (r *reader) registryUser(v value) string {
+	user := r.text(v)
+	if strings.Contains(user, ":") { // RFC 7617, section 2
+		r.fault(v.path, "", "%q contains a colon, which a user name cannot contain", user)
+	}
+	return user
+}
+
 func (r *reader) registryServer(name string, v value) RegistryServer {
 	s := RegistryServer{Name: name}
-	r.mapping(v, map[string]func(value){
-		"ca": func(v value) { s.CA = r.textFile(v, certificates) },
-		"user": func(v value) {
-			if s.User = r.text(v); strings.Contains(s.User, ":") { // RFC 7617, section 2
-				r.fault(v.path, "", "%q contains a colon, which a user name cannot contain", s.User)
-			}
-		},
-		"password": func(v value) { s.Password = r.password(v) },
-	})
+	r.section(v, s.keys())
 	if password := s.Password.File + s.Password.Variable; r.clean(v.path) && (s.User == "") != (password == "") {
 		r.fault(v.path, "write both, or none", "a login needs user and password")
 	}
 	return s
+}
+
+func (p *Password) keys() []key {
+	return []key{
+		{"file", field(&p.File, (*reader).localPath), "", "file on your computer that contains the password"},
+		{"variable", field(&p.Variable, (*reader).text), "", "environment variable on your computer that contains the password"},
+	}
 }
 
 // password reads where a password is. Without it other commands than apply work, so that it is no
@@ -197,10 +225,7 @@ func (r *reader) password(v value) Password {
 		r.fault(v.path, hint, "a password in this file would be stored in every backup")
 		return p
 	}
-	r.mapping(v, map[string]func(value){
-		"file":     func(v value) { p.File = r.beside(v, r.text(v)) },
-		"variable": func(v value) { p.Variable = r.text(v) },
-	})
+	r.section(v, p.keys())
 	if r.clean(v.path) && (p.File == "") == (p.Variable == "") {
 		r.fault(v.path, hint, "a password is in one place")
 	}
@@ -235,34 +260,4 @@ func checkRegistries(r *reader, f file) {
 			}
 		}
 	}
-}
-
-// normalRegistries is Registries in the normal form.
-type normalRegistries struct {
-	Only    []string                `yaml:"only,omitempty,flow"`
-	Mirrors map[string][]string     `yaml:"mirrors,omitempty"`
-	Servers map[string]normalServer `yaml:"servers,omitempty"`
-}
-
-type normalServer struct {
-	CA       string          `yaml:"ca,omitempty"`
-	User     string          `yaml:"user,omitempty"`
-	Password *normalPassword `yaml:"password,omitempty"`
-}
-
-type normalPassword struct {
-	File     string `yaml:"file,omitempty"`
-	Variable string `yaml:"variable,omitempty"`
-}
-
-func (r Registries) normal() normalRegistries {
-	n := normalRegistries{Only: r.Only, Mirrors: r.Mirrors, Servers: make(map[string]normalServer)}
-	for _, s := range r.Servers {
-		one := normalServer{CA: s.CA.Path, User: s.User}
-		if s.User != "" {
-			one.Password = &normalPassword{s.Password.File, s.Password.Variable}
-		}
-		n.Servers[s.Name] = one
-	}
-	return n
 }

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/kube/fields"
 )
 
@@ -44,43 +46,29 @@ type Settings struct {
 	Images []string
 }
 
-// normalSettings are Settings in the normal form of the file.
-type normalSettings struct {
-	Sysctl        map[string]string            `yaml:"sysctl,omitempty"`
-	FeatureGates  map[string]bool              `yaml:"featureGates,omitempty"`
-	Kubelet       map[string]any               `yaml:"kubelet,omitempty"`
-	Scheduler     map[string]any               `yaml:"scheduler,omitempty"`
-	Arguments     map[string]map[string]string `yaml:"arguments,omitempty"`
-	CloudProvider string                       `yaml:"cloudProvider,omitempty"`
-	ExposeMetrics bool                         `yaml:"exposeMetrics,omitempty"`
-	DNS           DNS                          `yaml:"dns,omitempty"`
-	Setup         Setup                        `yaml:",inline"`
-	Manifests     []Attachment                 `yaml:"manifests,omitempty"`
-	Charts        []Chart                      `yaml:"charts,omitempty"`
-	Resources     map[string]Resources         `yaml:"resources,omitempty"`
-	Prepare       bool                         `yaml:"prepare,omitempty"`
-	Images        []string                     `yaml:"images,omitempty"`
+func (s *Settings) keys() []key {
+	return slices.Concat([]key{
+		{"sysctl", field(&s.Sysctl, (*reader).sysctl).shaped(singleValues), "", "kernel parameters of all nodes"},
+		{"featureGates", field(&s.FeatureGates, (*reader).featureGates), "", "feature gates for all Kubernetes components"},
+		{"kubelet", field(&s.Kubelet, (*reader).kubelet).shaped(settingsOf(fields.Kubelet)), "", "fields of KubeletConfiguration, for all nodes"},
+		{"scheduler", field(&s.Scheduler, (*reader).scheduler).shaped(settingsOf(fields.Scheduler)), "", "fields of KubeSchedulerConfiguration"},
+		{"arguments", field(&s.Arguments, (*reader).arguments).shaped(shape.Value{Kind: shape.Section, Name: "arguments", Keys: argumentKeys}), "",
+			"extra command-line flags of Kubernetes components, without the leading dashes"},
+		{"cloudProvider", choice(&s.CloudProvider, "a cloud provider", External), "", "set it if an external cloud controller manager initializes the nodes"},
+		{"exposeMetrics", flag(&s.ExposeMetrics), "false",
+			"whether the scheduler, the controller manager, etcd and the service proxy serve their metrics to other hosts"},
+		{"dns", section("dns", &s.DNS, plain), "", "how CoreDNS resolves names outside the cluster's domain"},
+	}, s.Setup.keys("all hosts"), []key{
+		{"manifests", field(&s.Manifests, (*reader).manifests), "", "files or directories of API objects, which are applied in this order once the cluster works"},
+		{"charts", sections("charts", &s.Charts, (*reader).charts), "", "Helm charts, which are installed after the manifests"},
+		{"resources", namedSections("resources", &s.Resources, (*reader).resources), "",
+			"replicas, CPU and memory of CoreDNS and add-ons, by the name of the Deployment or DaemonSet"},
+		{"prepare", flag(&s.Prepare), "false", "whether muster installs missing packages on the hosts, and turns swap off"},
+		{"images", field(&s.Images, (*reader).images), "", "archives of container images; every node imports them before its first pod starts, and keeps the images"},
+	})
 }
 
-// withSettings adds the keys of Settings to the others at the top of the file.
-func (r *reader) withSettings(s *Settings, top map[string]func(value)) map[string]func(value) {
-	maps.Copy(top, map[string]func(value){
-		"sysctl":        func(v value) { s.Sysctl = r.sysctl(v) },
-		"featureGates":  func(v value) { s.FeatureGates = r.featureGates(v) },
-		"kubelet":       func(v value) { s.Kubelet = r.kubelet(v) },
-		"scheduler":     func(v value) { s.Scheduler = r.configuration(v, fields.Scheduler, ownSchedulerFields()) },
-		"arguments":     func(v value) { s.Arguments = r.arguments(v) },
-		"cloudProvider": r.choice(&s.CloudProvider, "a cloud provider", External),
-		"exposeMetrics": func(v value) { s.ExposeMetrics, _ = r.boolean(v) },
-		"prepare":       func(v value) { s.Prepare, _ = r.boolean(v) },
-		"dns":           func(v value) { s.DNS = r.dns(v) },
-		"resources":     func(v value) { s.Resources = r.resources(v) },
-		"manifests":     func(v value) { s.Manifests = r.manifests(v) },
-		"charts":        func(v value) { s.Charts = r.charts(v) },
-		"images":        func(v value) { s.Images = r.images(v) },
-	})
-	return r.withSetup(&s.Setup, top)
-}
+func settingsOf(config string) shape.Value { return shape.Value{Kind: shape.Settings, Name: config} }
 
 // External is the only value of Settings.CloudProvider.
 const External = "external"
@@ -175,6 +163,13 @@ func (r *reader) featureGates(v value) map[string]bool {
 		all[name], _ = r.boolean(v)
 	})
 	return orNil(all)
+}
+
+func argumentKeys() (all []shape.Key) {
+	for _, program := range Programs() {
+		all = append(all, shape.Key{Name: program, Value: singleValues, About: "arguments of " + program})
+	}
+	return all
 }
 
 // arguments reads the arguments of programs.
@@ -317,6 +312,10 @@ func (r *reader) single(v value, kind any) any {
 		}
 	}
 	return s
+}
+
+func (r *reader) scheduler(v value) map[string]any {
+	return r.configuration(v, fields.Scheduler, ownSchedulerFields())
 }
 
 func (r *reader) kubelet(v value) map[string]any {

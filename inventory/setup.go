@@ -14,23 +14,25 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 )
 
 // Setup is what the file adds to all hosts, or to one.
 type Setup struct {
-	Files      []HostFile `yaml:"files,omitempty"`
-	Modules    []string   `yaml:"modules,omitempty,flow"` // of the kernel
-	DataDirs   DataDirs   `yaml:"dataDirs,omitempty"`
-	Containerd Containerd `yaml:"containerd,omitempty"`    // of nodes
-	Packages   []string   `yaml:"packages,omitempty,flow"` // of the host's distribution
+	Files      []HostFile
+	Modules    []string // of the kernel
+	DataDirs   DataDirs
+	Containerd Containerd // of nodes
+	Packages   []string   // of the host's distribution
 }
 
 // HostFile is a text file on a host, which belongs to root. It has one of Content and From.
 type HostFile struct {
-	Path    string     `yaml:"path"`
-	Mode    FileMode   `yaml:"mode,omitempty"` // 0 if it is not given; see Permissions
-	Content string     `yaml:"content,omitempty"`
-	From    Attachment `yaml:"from,omitempty"`
+	Path    string
+	Mode    FileMode // 0 if it is not given; see Permissions
+	Content string
+	From    Attachment
 }
 
 // Permissions returns Mode. Without one, only root can read a file whose source is private.
@@ -62,8 +64,8 @@ func (m FileMode) MarshalYAML() (any, error) { return fmt.Sprintf("%04o", uint32
 
 // DataDirs are the directories that are mounted on /var/lib/etcd and /var/lib/containerd; empty is none.
 type DataDirs struct {
-	Etcd       string `yaml:"etcd,omitempty"`
-	Containerd string `yaml:"containerd,omitempty"`
+	Etcd       string
+	Containerd string
 }
 
 // SetupOf joins what all hosts have with what one has, which takes precedence.
@@ -85,21 +87,23 @@ func hasFile(files []HostFile, name string) bool {
 	return slices.ContainsFunc(files, func(f HostFile) bool { return f.Path == name })
 }
 
-// withSetup adds the keys of Setup to those of the file or of a host.
-func (r *reader) withSetup(s *Setup, others map[string]func(value)) map[string]func(value) {
-	maps.Copy(others, map[string]func(value){
-		"files":      func(v value) { r.list(v, func(v value) { s.Files = append(s.Files, r.hostFile(v, s.Files)) }) },
-		"modules":    func(v value) { r.list(v, func(v value) { s.Modules = append(s.Modules, r.module(v)) }) },
-		"packages":   func(v value) { r.list(v, func(v value) { s.Packages = append(s.Packages, r.packageName(v)) }) },
-		"containerd": func(v value) { s.Containerd = r.containerd(v) },
-		"dataDirs": func(v value) {
-			r.mapping(v, map[string]func(value){
-				"etcd":       func(v value) { s.DataDirs.Etcd = r.dataDir(v) },
-				"containerd": func(v value) { s.DataDirs.Containerd = r.dataDir(v) },
-			})
-		},
-	})
-	return others
+// keys returns those of the file, or of a host or a pool. hosts names the hosts that they apply to.
+func (s *Setup) keys(hosts string) []key {
+	return []key{
+		{"files", sections("files", &s.Files, (*reader).hostFiles), "", "text files to write on " + hosts},
+		{"modules", items(&s.Modules, (*reader).module).inOneLine(), "", "kernel modules to load on " + hosts},
+		{"dataDirs", section("dataDirs", &s.DataDirs, plain), "",
+			"where etcd and containerd store their data on " + hosts + "; cannot be changed for an installed host"},
+		{"containerd", section("containerd", &s.Containerd, plain), "", "settings and runtimes of containerd on " + hosts},
+		{"packages", items(&s.Packages, (*reader).packageName).inOneLine(), "", "distribution packages to install on " + hosts},
+	}
+}
+
+func (d *DataDirs) keys() []key {
+	return []key{
+		{"etcd", field(&d.Etcd, (*reader).dataDir), "", "directory that is bind-mounted on /var/lib/etcd"},
+		{"containerd", field(&d.Containerd, (*reader).dataDir), "", "directory that is bind-mounted on /var/lib/containerd"},
+	}
 }
 
 var (
@@ -154,25 +158,41 @@ func nested(a, b string) bool {
 	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
 }
 
+func (f *HostFile) keys() []key {
+	return []key{
+		{"path", field(&f.Path, (*reader).lastingPath), "", "absolute path on the host; required"},
+		{"mode", field(&f.Mode, (*reader).fileMode).shaped(shape.One(shape.Single)), "",
+			"permissions in octal; default: 0644, or 0600 for a source that is not world-readable. Plans hide the content of a file that is not world-readable"},
+		{"content", field(&f.Content, (*reader).fileContent), "", "content of the file"},
+		{"from", attachedRaw(&f.From, smallText), "", "file on your computer to copy, instead of content"},
+	}
+}
+
+func (r *reader) fileMode(v value) FileMode {
+	text := r.text(v)
+	mode, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 9)
+	if text != "" && (err != nil || mode&0o400 == 0) {
+		r.fault(v.path, "write it as 0644 or 0600", "invalid mode %q", text)
+	}
+	return FileMode(mode)
+}
+
+func (r *reader) fileContent(v value) string {
+	text := r.text(v)
+	if wrong, hint := smallText([]byte(text)); wrong != "" {
+		r.fault(v.path, hint, "it %s", wrong)
+	}
+	return text
+}
+
+func (r *reader) hostFiles(v value) (all []HostFile) {
+	r.list(v, func(v value) { all = append(all, r.hostFile(v, all)) })
+	return all
+}
+
 func (r *reader) hostFile(v value, earlier []HostFile) HostFile {
 	var f HostFile
-	r.mapping(v, map[string]func(value){
-		"path": func(v value) { f.Path = r.lastingPath(v) },
-		"from": func(v value) { f.From = r.rawAttachment(v, smallText) },
-		"content": func(v value) {
-			f.Content = r.text(v)
-			if wrong, hint := smallText([]byte(f.Content)); wrong != "" {
-				r.fault(v.path, hint, "it %s", wrong)
-			}
-		},
-		"mode": func(v value) {
-			text := r.text(v)
-			mode, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 9)
-			if f.Mode = FileMode(mode); text != "" && (err != nil || mode&0o400 == 0) {
-				r.fault(v.path, "write it as 0644 or 0600", "invalid mode %q", text)
-			}
-		},
-	})
+	r.section(v, f.keys())
 	r.require(v.path, "path")
 	switch {
 	case !r.clean(v.path):

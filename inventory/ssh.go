@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/text/nearest"
 )
 
@@ -28,56 +30,74 @@ type sshText struct {
 	agent   *bool
 	bastion *sshText
 	direct  bool // "bastion: none"
+	hops    int  // how many bastions lie between this section and its host
 }
 
-// sshScope is the place of an ssh section in the file.
-type sshScope int
+func (s *sshText) keys() []key {
+	keyFiles := field(&s.Keys, func(r *reader, v value) []string { return append(s.Keys, r.paths(v)...) }).shaped(textOrList)
+	return []key{
+		{"host", field(&s.Host, (*reader).sshHost), "", "name or address to connect to, if it differs from the host's address; only in a host's entry"},
+		{"port", field(&s.Port, (*reader).port), "22", "port of the SSH server"},
+		{"user", field(&s.User, (*reader).user), "root", "user to log in as; a user other than root needs sudo"},
+		{"key", keyFiles.unwritten(), "", "private key files; default: the keys from ~/.ssh/config, the SSH agent and the usual files in ~/.ssh"},
+		{"keys", keyFiles.inOneLine(), "", "another name for key"},
+		{"agent", optionalFlag(&s.agent), "true", "use the keys of the SSH agent"},
+		{"knownHosts", field(&s.KnownHosts, (*reader).paths).shaped(textOrList).inOneLine(), "~/.ssh/known_hosts",
+			"known_hosts files against which host keys are verified"},
+		{"hostKey", field(&s.HostKey, (*reader).hostKey), "", "the host's public SSH key, which is used instead of knownHosts; only in a host's entry"},
+		{"firstContact", field(&s.FirstContact, (*reader).firstContact).shaped(shape.OneOf(Refuse, AcceptNew)), Refuse,
+			"whether to refuse or accept an unknown host key"},
+		{"bastion", s.bastionBinding(), "", "jump host: user@host:port, or a mapping with the keys of ssh; none connects directly"},
+		{"local", flag(&s.Local), "false", "skip SSH when muster runs on this host itself; only in a host's entry"},
+		{"machineID", field(&s.MachineID, (*reader).machineID), "", "content of the host's /etc/machine-id, by which local recognizes it; only in a host's entry"},
+	}
+}
 
-const (
-	defaultsOnly sshScope = iota // at the top: keys that belong to one host are refused
-	oneHost
-	hop
-)
-
-// ssh reads an ssh section.
-func (r *reader) ssh(v value, scope sshScope) sshText { return r.sshAt(v, scope, 0) }
-
-func (r *reader) sshAt(v value, scope sshScope, hops int) sshText {
-	var s sshText
-	one := func(to *string, read func(value) string) func(value) {
-		return func(v value) {
-			if scope == defaultsOnly {
-				r.fault(v.path, "move it to the ssh section of the host", "belongs to one host")
+func (s *sshText) bastionBinding() binding {
+	return binding{
+		shape: shape.EitherOf(shape.One(shape.Text), sectionShape[sshText]("ssh")),
+		read:  func(r *reader, v value) { s.bastion, s.direct = r.bastion(v, s.hops+1) },
+		normal: func() any {
+			switch {
+			case s.bastion != nil:
+				return normalOf(s.bastion.keys())
+			case s.direct:
+				return "none"
 			}
-			*to = read(v)
+			return nil
+		},
+	}
+}
+
+// text is the inverse of sshText.value.
+func (s SSH) text() sshText {
+	written := sshText{SSH: s, agent: &s.Agent, direct: s.Direct}
+	if s.Bastion != nil {
+		written.bastion = new(s.Bastion.text())
+	}
+	return written
+}
+
+func (r *reader) hostSSH(v value) sshText { return r.ssh(v, 0) }
+
+// commonSSH reads a section for several hosts.
+func (r *reader) commonSSH(v value) sshText {
+	return r.ssh(v, 0, "host", "hostKey", "machineID", "local")
+}
+
+// ssh reads a section. refused are the keys that belong to one host, and not here.
+func (r *reader) ssh(v value, hops int, refused ...string) sshText {
+	s := sshText{hops: hops}
+	keys := s.keys()
+	for i, k := range keys {
+		if slices.Contains(refused, k.name) {
+			keys[i].read = func(r *reader, v value) {
+				r.fault(v.path, "move it to the ssh section of the host", "belongs to one host")
+				k.read(r, v)
+			}
 		}
 	}
-	r.mapping(v, map[string]func(value){
-		"host":      one(&s.Host, r.sshHost),
-		"hostKey":   one(&s.HostKey, r.hostKey),
-		"machineID": one(&s.MachineID, r.machineID),
-		"port":      func(v value) { s.Port = r.port(v) },
-		"user":      func(v value) { s.User = r.user(v) },
-		"key":       func(v value) { s.Keys = r.paths(v, s.Keys) },
-		"keys":      func(v value) { s.Keys = r.paths(v, s.Keys) },
-		"agent": func(v value) {
-			if b, ok := r.boolean(v); ok {
-				s.agent = &b
-			}
-		},
-		"local": func(v value) {
-			if scope != oneHost {
-				r.fault(v.path, "move it to the ssh section of the host", "belongs to one host")
-			}
-			s.Local, _ = r.boolean(v)
-		},
-		"knownHosts":   func(v value) { s.KnownHosts = r.paths(v, nil) },
-		"firstContact": func(v value) { s.FirstContact = r.firstContact(v) },
-		"bastion":      func(v value) { s.bastion, s.direct = r.bastion(v, hops+1) },
-	})
-	if scope == hop && !r.given(v.path+".host") {
-		r.fault(v.path, "", "host is missing")
-	}
+	r.section(v, keys)
 	return s
 }
 
@@ -90,7 +110,10 @@ func (r *reader) bastion(v value, hops int) (b *sshText, direct bool) {
 		return nil, false
 	}
 	if follow(v.node).Kind == yaml.MappingNode {
-		s := r.sshAt(v, hop, hops)
+		s := r.ssh(v, hops, "local")
+		if !r.given(v.path + ".host") {
+			r.fault(v.path, "", "host is missing")
+		}
 		return &s, false
 	}
 	s := r.text(v)
@@ -180,7 +203,7 @@ func validUser(s string) bool {
 }
 
 // paths reads one path or a list of them.
-func (r *reader) paths(v value, to []string) []string {
+func (r *reader) paths(v value) (to []string) {
 	add := func(v value) {
 		switch s := r.text(v); {
 		case s == "":

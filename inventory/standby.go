@@ -12,16 +12,24 @@ type Standby struct {
 	MaxAge time.Duration
 }
 
+func (s *Standby) keys() []key {
+	return []key{
+		{"primary", field(&s.Primary, (*reader).localPath), "", "inventory file of the first site; required"},
+		{"maxAge", field(&s.MaxAge, (*reader).maxAge), "", "maximum age of the newest backup at the second site; default: twice backup.every plus one hour"},
+	}
+}
+
+func (r *reader) maxAge(v value) time.Duration {
+	age := r.seconds(v)
+	if age != 0 && age < minBackupInterval {
+		r.fault(v.path, "write 15m or more", "%s is less than the shortest backup interval", age)
+	}
+	return age
+}
+
 func (r *reader) standby(v value) Standby {
 	var s Standby
-	r.mapping(v, map[string]func(value){
-		"primary": func(v value) { s.Primary = r.beside(v, r.text(v)) },
-		"maxAge": func(v value) {
-			if s.MaxAge = r.seconds(v); s.MaxAge != 0 && s.MaxAge < minBackupInterval {
-				r.fault(v.path, "write 15m or more", "%s is less than the shortest backup interval", s.MaxAge)
-			}
-		},
-	})
+	r.section(v, s.keys())
 	if s.Primary == "" && r.clean(v.path) {
 		r.fault(v.path, "add primary: the inventory file of the first site", "a second site without a first one")
 	}

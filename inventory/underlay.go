@@ -33,25 +33,25 @@ func (n Network) AllPods() []netip.Prefix {
 	return all
 }
 
-func (r *reader) underlay(v value, ranges *[]rangeText) Underlay {
-	var u Underlay
-	r.mapping(v, map[string]func(value){
-		"addresses": func(v value) { r.list(v, func(v value) { *ranges = r.addressRange(v, *ranges) }) },
-		"namespaces": func(v value) {
-			u.Namespaces = []string{} // an empty list is not the default
-			r.list(v, func(v value) {
-				if follow(v.node).Value == AnyNamespace {
-					u.Namespaces = append(u.Namespaces, AnyNamespace)
-				} else if name := r.label(v); name != "" {
-					u.Namespaces = append(u.Namespaces, name)
-				}
-			})
-		},
-	})
-	for _, one := range *ranges {
-		u.Addresses = append(u.Addresses, one.AddressRange)
+func (u *Underlay) keys() []key {
+	return []key{
+		{"addresses", field(&u.Addresses, func(r *reader, v value) []AddressRange { return r.addressRanges(v, &r.placed.underlay) }).inOneLine(), "",
+			"ranges of unused addresses, such as 10.0.0.100-10.0.0.199; required"},
+		{"namespaces", field(&u.Namespaces, (*reader).namespaces).inOneLine().as(u.Namespaces), "[\"*\"]",
+			"namespaces whose pods get these addresses; * means all except kube-system"},
 	}
-	return u
+}
+
+func (r *reader) namespaces(v value) []string {
+	all := []string{} // an empty list is not the default
+	r.list(v, func(v value) {
+		if follow(v.node).Value == AnyNamespace {
+			all = append(all, AnyNamespace)
+		} else if name := r.label(v); name != "" {
+			all = append(all, name)
+		}
+	})
+	return all
 }
 
 // checkUnderlay compares the ranges with all other addresses of the file, as checkLoadBalancer does.
@@ -85,17 +85,4 @@ func checkUnderlay(r *reader, f file) {
 			r.fault(a.path, "remove it, or give pods and services a CIDR of that family", "%s has %s addresses, and pods have none", a.text, family(a.First))
 		}
 	}
-}
-
-type normalUnderlay struct {
-	Addresses  []string `yaml:"addresses,flow"`
-	Namespaces []string `yaml:"namespaces,flow"`
-}
-
-// normal returns nil if pods have no such addresses.
-func (u Underlay) normal() *normalUnderlay {
-	if len(u.Addresses) == 0 {
-		return nil
-	}
-	return &normalUnderlay{texts(u.Addresses), u.Namespaces}
 }

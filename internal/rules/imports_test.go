@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"internal", "docs"},
 	{"internal/health/fault"},
 	// Formats, and the programs of hosts that know nothing of an install.
-	{"backup", "internal/catalogue"},
+	{"backup", "internal/catalogue", "internal/inventoryfile/shape"},
 	{"inventory", "remote", "internal/daemon/proxier", "internal/daemon/shim", "deploy", "release"},
 	{"templates", "addons", "remote/ssh", "internal/agent/host", "internal/backupcopy/replica", "internal/backupcopy/standby", "internal/backupcopy/target",
 		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/testutil/sshtest", "internal/workerpool"},

@@ -141,7 +141,7 @@ func mapping(values map[string]any, section string) *yaml.Node {
 	}
 	for _, k := range schema.Keys()[section] {
 		if _, given := left[k.Name]; given {
-			add(k.Name, k.Value.Keys)
+			add(k.Name, k.Value.Name)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(left)) {

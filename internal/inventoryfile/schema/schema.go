@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/kube/fields"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/inventory"
@@ -24,7 +25,7 @@ func JSON() ([]byte, error) {
 		definitions["settings."+config] = settingsSchema(config)
 	}
 	text, err := json.MarshalIndent(map[string]any{
-		"$schema": "http://json-schema.org/draft-07/schema#", "title": "muster inventory file", "allOf": []any{section(File).schema()}, "definitions": definitions,
+		"$schema": "http://json-schema.org/draft-07/schema#", "title": "muster inventory file", "allOf": []any{schemaOf(shape.Value{Kind: shape.Section, Name: File})}, "definitions": definitions,
 	}, "", "  ")
 	return append(text, '\n'), err
 }
@@ -39,10 +40,10 @@ func definition(section string) string {
 func reference(definition string) string { return "#/definitions/" + definition }
 
 // object is the schema of a section.
-func object(keys []Key) map[string]any {
+func object(keys []shape.Key) map[string]any {
 	properties := make(map[string]any)
 	for _, k := range keys {
-		p := map[string]any{"description": k.About, "allOf": []any{orNull(k.Value.schema())}}
+		p := map[string]any{"description": k.About, "allOf": []any{orNull(schemaOf(k.Value))}}
 		if k.Default != "" {
 			p["description"] = fmt.Sprintf("%s (default: %s)", k.About, k.Default)
 		}
@@ -61,47 +62,47 @@ func orNull(s map[string]any) map[string]any {
 		s["type"] = append(slices.DeleteFunc(slices.Clone(kind), func(k string) bool { return k == "null" }), "null")
 		return s
 	}
-	return map[string]any{"anyOf": []any{s, one(Nothing).schema()}}
+	return map[string]any{"anyOf": []any{s, schemaOf(shape.One(shape.Nothing))}}
 }
 
-func (v Value) schema() map[string]any {
+func schemaOf(v shape.Value) map[string]any {
 	var items any = true
-	if all := v.items(); len(all) == 1 {
+	if all := itemsOf(v); len(all) == 1 {
 		items = all[0]
 	} else if len(all) > 1 {
 		items = map[string]any{"anyOf": all}
 	}
 	switch v.Kind {
-	case Number:
+	case shape.Number:
 		return map[string]any{"type": []string{"integer", "string"}, "pattern": `^[0-9]*\[[0-9]+-[0-9]+\]$`} // or that of a range of hosts
-	case Nothing:
+	case shape.Nothing:
 		return map[string]any{"type": "null"}
-	case Boolean:
+	case shape.Boolean:
 		return map[string]any{"type": "boolean"}
-	case Duration:
+	case shape.Duration:
 		return map[string]any{"type": "string", "pattern": `^([0-9.]+(h|m|s))+$`}
-	case Word:
+	case shape.Word:
 		return map[string]any{"enum": v.Words}
-	case Single:
+	case shape.Single:
 		return map[string]any{"type": []string{"string", "number", "boolean"}}
-	case Section:
-		return map[string]any{"$ref": reference(definition(v.Keys))}
-	case Settings:
-		return map[string]any{"$ref": reference("settings." + v.Keys)}
-	case Mapping:
+	case shape.Section:
+		return map[string]any{"$ref": reference(definition(v.Name))}
+	case shape.Settings:
+		return map[string]any{"$ref": reference("settings." + v.Name)}
+	case shape.Mapping:
 		return map[string]any{"type": "object", "additionalProperties": items}
-	case List:
+	case shape.List:
 		return map[string]any{"type": []string{"array", "null"}, "items": items}
-	case Either:
-		return map[string]any{"anyOf": v.items()}
+	case shape.Either:
+		return map[string]any{"anyOf": itemsOf(v)}
 	}
 	return map[string]any{"type": "string"}
 }
 
-func (v Value) items() []any {
+func itemsOf(v shape.Value) []any {
 	var all []any
 	for _, item := range v.Items {
-		all = append(all, item.schema())
+		all = append(all, schemaOf(item))
 	}
 	return all
 }
@@ -148,11 +149,11 @@ func fieldSchema(known any) map[string]any {
 	case fields.Any:
 		return map[string]any{}
 	case fields.Bool:
-		return one(Boolean).schema()
+		return schemaOf(shape.One(shape.Boolean))
 	case fields.Whole:
 		return map[string]any{"type": "integer"}
 	case fields.Number:
 		return map[string]any{"type": "number"}
 	}
-	return one(Single).schema()
+	return schemaOf(shape.One(shape.Single))
 }

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/inventoryfile/schema"
+	"github.com/muster-project/muster/internal/inventoryfile/shape"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/inventory"
 )
@@ -142,9 +143,9 @@ func TestDocumentation(t *testing.T) {
 }
 
 // sections returns the sections that a value may be, or have.
-func sections(v schema.Value) []string {
-	if v.Kind == schema.Section {
-		return []string{v.Keys}
+func sections(v shape.Value) []string {
+	if v.Kind == shape.Section {
+		return []string{v.Name}
 	}
 	var all []string
 	for _, item := range v.Items {
@@ -153,24 +154,24 @@ func sections(v schema.Value) []string {
 	return all
 }
 
-func text(v schema.Value) string {
+func text(v shape.Value) string {
 	var items []string
 	for _, item := range v.Items {
-		if s := text(item); !slices.Contains(items, s) && item.Kind != schema.Nothing {
+		if s := text(item); !slices.Contains(items, s) && item.Kind != shape.Nothing {
 			items = append(items, s)
 		}
 	}
 	some := strings.Join(items, " or ")
 	switch v.Kind {
-	case schema.Word:
+	case shape.Word:
 		return "`" + strings.Join(v.Words, "`, `") + "`"
-	case schema.Section, schema.Settings:
+	case shape.Section, shape.Settings:
 		return "mapping"
-	case schema.Either:
+	case shape.Either:
 		return some
-	case schema.List:
+	case shape.List:
 		return "list: " + some
-	case schema.Mapping:
+	case shape.Mapping:
 		return "mapping: " + some
 	}
 	return string(v.Kind)
