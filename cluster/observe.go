@@ -82,7 +82,7 @@ type State struct {
 	poolInputs *poolplan.Inputs
 }
 
-// hostPool is the part of pool.Pool that Observe needs.
+// hostPool is the part of hostconn.Pool that Observe needs.
 type hostPool interface {
 	Runner
 	Reach(ctx context.Context, names []string) error
@@ -249,7 +249,7 @@ func (s State) remaining(hosts []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), s.isLeftOut)
 }
 
-// Unreachable returns why the named hosts were left out, as one *pool.HostError each,
+// Unreachable returns why the named hosts were left out, as one *hostconn.HostError each,
 // or nil if none was.
 func (s State) Unreachable(hosts ...string) error {
 	var errs []error

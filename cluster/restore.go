@@ -356,7 +356,7 @@ func (g Restore) blob(name string) step.Blob {
 	return step.Blob{}
 }
 
-// restoredFiles returns a pool.Pool.Files that opens the files of a backup.
+// restoredFiles returns a hostconn.Pool.Files that opens the files of a backup.
 func restoredFiles(a *backup.Archive) func(sum string) (io.Reader, bool) {
 	return func(sum string) (io.Reader, bool) {
 		for _, f := range a.Manifest.Files {

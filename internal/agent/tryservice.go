@@ -11,6 +11,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/pod"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/network/netprobe"
 )
 
 // tryService tests a Service from this host, and from the network of a test pod or of a running one.
@@ -18,7 +19,7 @@ func (a *Agent) tryService(ctx context.Context, aims *service.Aims) (service.See
 	if aims == nil {
 		return service.Seen{}, errors.New("the request names no Service")
 	}
-	dials := []diagnose.Dial{(&net.Dialer{}).DialContext}
+	dials := []netprobe.Dial{(&net.Dialer{}).DialContext}
 	if aims.Client != "" {
 		dials = append(dials, pod.Dialer(a.Host, aims.Client))
 	}

@@ -20,7 +20,7 @@ type podStarter interface {
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)
 }
 
-// podCreator is what a podStarter may be, too; *pool.Pool is one.
+// podCreator is what a podStarter may be, too; *hostconn.Pool is one.
 type podCreator interface {
 	CreatePod(ctx context.Context, host string, as kube.Credentials, node string) (diagnose.Pod, error)
 	EnterPod(ctx context.Context, host string, created diagnose.Pod) error

@@ -26,7 +26,7 @@ import (
 	"github.com/muster-project/muster/phases"
 )
 
-// Hosts is what Look asks; *pool.Pool is one.
+// Hosts is what Look asks; *hostconn.Pool is one.
 type Hosts interface {
 	query.Runner
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)

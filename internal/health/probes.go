@@ -43,7 +43,7 @@ func UsesPodNetwork(probe string) bool {
 	return slices.Contains([]string{ProbePeers, ProbeAddons, ProbeAPI, probeDNS, probeService}, probe)
 }
 
-// examiner is what a Hosts may be, too; *pool.Pool is one.
+// examiner is what a Hosts may be, too; *hostconn.Pool is one.
 type examiner interface {
 	podCreator
 	Examine(ctx context.Context, host string) (diagnose.Examination, error)

@@ -30,7 +30,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// workTester is a Hosts that can write to the API; *pool.Pool is one.
+// workTester is a Hosts that can write to the API; *hostconn.Pool is one.
 type workTester interface {
 	TryWork(ctx context.Context, name string, as kube.Credentials) ([]diagnose.Finding, error)
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package step has all changes that muster makes on a host, as types.
+// Package step defines the changes that muster makes, as types. It has the steps for files, units and objects of the API,
+// on which the others build. Those are in its subdirectories, by what they act on.
 //
 // A step is plain data: it can be compared with reflect.DeepEqual, printed as one line,
 // and encoded as JSON. Done reports whether the host is in the wanted state, and Do
@@ -11,7 +12,7 @@
 // A step may also be a Condition, which waits and whose failure package diagnose
 // explains, a Restarter, a Fetcher or an Explainer.
 //
-// A kind of step is in one place: its type, below that a call of declare with its stored name, its undo
+// A kind of step is in one place: its type, below that a call of Declare with its stored name, its undo
 // and its traits, and its methods. The tests require a sample of each kind.
 //
 // # What a step promises

@@ -17,7 +17,7 @@ import (
 // The ConfigMap with the names and addresses of all nodes.
 const configMaps, hostsMap = kube.SystemConfigMaps, kube.HostsConfigMap
 
-// entry returns the addresses and names of a host, in the form that agent/approver.Check reads.
+// entry returns the addresses and names of a host, in the form that daemon/approver.Check reads.
 func entry(h inventory.Host) string {
 	var all []string
 	for _, a := range h.Addresses() {

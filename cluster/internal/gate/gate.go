@@ -36,7 +36,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// Hosts are the connections to the hosts; *pool.Pool is one.
+// Hosts are the connections to the hosts; *hostconn.Pool is one.
 type Hosts interface {
 	SetTrial(ctx context.Context, host string, t *protocol.Trial) error
 	TakeBack(ctx context.Context, host string, t protocol.Trial) (step.Undoable, error)

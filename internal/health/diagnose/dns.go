@@ -13,27 +13,6 @@ import (
 	"github.com/muster-project/muster/internal/step/apistep"
 )
 
-// Dial opens a connection; see net.Dialer.
-type Dial func(ctx context.Context, network, address string) (net.Conn, error)
-
-// Lookup looks up a name at one DNS server, once, over connections of dial.
-func Lookup(ctx context.Context, dial Dial, server netip.AddrPort, name string) error {
-	addresses, err := Resolve(ctx, dial, server, name)
-	if err == nil && len(addresses) == 0 {
-		return fmt.Errorf("%s has no address", name)
-	}
-	return err
-}
-
-// Resolve returns the addresses that one DNS server has for a name, over connections of dial.
-func Resolve(ctx context.Context, dial Dial, server netip.AddrPort, name string) ([]netip.Addr, error) {
-	addresses, err := netprobe.Resolver(dial, server).LookupNetIP(ctx, "ip", name)
-	for i, a := range addresses {
-		addresses[i] = a.Unmap()
-	}
-	return addresses, err
-}
-
 // dnsPort is the port of CoreDNS' pods and of their Service.
 const dnsPort = 53
 
@@ -49,7 +28,7 @@ func (h prober) servers(c apistep.Resolves) link {
 			if err != nil {
 				continue
 			}
-			if err := Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
+			if err := netprobe.Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
 				return found(fault.DNSPod, fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err)))
 			}
 		}
@@ -60,7 +39,7 @@ func (h prober) servers(c apistep.Resolves) link {
 // service looks up the name at the DNS Service, whose pods have just answered.
 func (h prober) service(c apistep.Resolves) link {
 	return func(ctx context.Context) *Finding {
-		if err := Lookup(ctx, (&net.Dialer{}).DialContext, c.Server, c.Name); err != nil {
+		if err := netprobe.Lookup(ctx, (&net.Dialer{}).DialContext, c.Server, c.Name); err != nil {
 			return found(fault.DNSService, fmt.Sprintf("CoreDNS answers at its pods' addresses and not at %s: %s", c.Server, reason(ctx, err)),
 				h.log(ctx, "muster-proxier.service")...)
 		}

@@ -43,7 +43,7 @@ type measuring interface {
 	Measure(ctx context.Context, host string, reserved connectivity.Reservation, loads []connectivity.Load, each time.Duration) ([]connectivity.Speed, error)
 }
 
-// benched are the hosts between which the network is measured; *pool.Pool is one.
+// benched are the hosts between which the network is measured; *hostconn.Pool is one.
 type benched interface {
 	connected
 	measuring

@@ -23,7 +23,7 @@ import (
 	"github.com/muster-project/muster/phases"
 )
 
-// connected are the hosts between which connections are tested; *pool.Pool is one.
+// connected are the hosts between which connections are tested; *hostconn.Pool is one.
 type connected interface {
 	Reserve(ctx context.Context, host string, as kube.Credentials, ranges []inventory.AddressRange, pods int) ([]connectivity.Reservation, error)
 	StartPod(ctx context.Context, host string, reserved connectivity.Reservation) (diagnose.Pod, error)

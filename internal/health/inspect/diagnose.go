@@ -24,7 +24,7 @@ import (
 	"github.com/muster-project/muster/phases"
 )
 
-// diagnosed are the hosts of a cluster that is diagnosed; *pool.Pool is one.
+// diagnosed are the hosts of a cluster that is diagnosed; *hostconn.Pool is one.
 type diagnosed interface {
 	query.Runner
 	Reach(ctx context.Context, names []string) error

@@ -11,6 +11,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -83,4 +84,22 @@ func Resolver(dial Dial, server netip.AddrPort) *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dial(ctx, network, server.String())
 	}}
+}
+
+// Lookup looks up a name at one DNS server, once, over connections of dial.
+func Lookup(ctx context.Context, dial Dial, server netip.AddrPort, name string) error {
+	addresses, err := Resolve(ctx, dial, server, name)
+	if err == nil && len(addresses) == 0 {
+		return fmt.Errorf("%s has no address", name)
+	}
+	return err
+}
+
+// Resolve returns the addresses that one DNS server has for a name, over connections of dial.
+func Resolve(ctx context.Context, dial Dial, server netip.AddrPort, name string) ([]netip.Addr, error) {
+	addresses, err := Resolver(dial, server).LookupNetIP(ctx, "ip", name)
+	for i, a := range addresses {
+		addresses[i] = a.Unmap()
+	}
+	return addresses, err
 }

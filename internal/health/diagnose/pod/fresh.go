@@ -61,7 +61,7 @@ func (p *Pod) tryNewService(ctx context.Context, aims diagnose.Aims) *diagnose.F
 	if err := p.dial(ctx, aims.NewService); err != nil {
 		return diagnose.About("", fault.ServiceStale, "a pod does not reach a new Service: "+diagnose.Reason(err))
 	}
-	if err := diagnose.Lookup(ctx, p.ns.Dial, aims.DNS[0], aims.NewName); err != nil {
+	if err := netprobe.Lookup(ctx, p.ns.Dial, aims.DNS[0], aims.NewName); err != nil {
 		return diagnose.About("", fault.DNSStale, "a pod does not find the name of a new Service: "+diagnose.Reason(err))
 	}
 	return nil
@@ -70,11 +70,7 @@ func (p *Pod) tryNewService(ctx context.Context, aims diagnose.Aims) *diagnose.F
 func (p *Pod) dial(ctx context.Context, to netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	conn, err := p.ns.Dial(ctx, "tcp", to.String())
-	if err != nil {
-		return err
-	}
-	return conn.Close()
+	return netprobe.Connect(ctx, p.ns.Dial, "tcp", to)
 }
 
 // hostResolves looks up a name as a pod with hostNetwork does.
@@ -87,7 +83,7 @@ func hostResolves(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 	server := aims.DNS[0]
 	var err error
 	for range questions {
-		err = cmp.Or(err, diagnose.Lookup(ctx, new(net.Dialer).DialContext, server, aims.Name))
+		err = cmp.Or(err, netprobe.Lookup(ctx, new(net.Dialer).DialContext, server, aims.Name))
 	}
 	if err == nil {
 		return nil

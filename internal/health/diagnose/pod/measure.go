@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/network/netprobe"
 )
 
 const (
@@ -35,7 +36,7 @@ func Measure(ctx context.Context, h *host.Host, reserved connectivity.Reservatio
 		return nil, fmt.Errorf("a value is measured for up to %s, not for %s", connectivity.LongestMeasurement, each)
 	}
 	var p *Pod
-	var fromPod diagnose.Dial
+	var fromPod netprobe.Dial
 	if slices.ContainsFunc(loads, func(l connectivity.Load) bool { return l.FromPod }) {
 		started, report := Start(ctx, h, reserved)
 		if started == nil {
@@ -66,7 +67,7 @@ func Measure(ctx context.Context, h *host.Host, reserved connectivity.Reservatio
 // measurement is a Load that is measured.
 type measurement struct {
 	connectivity.Load
-	dial  diagnose.Dial
+	dial  netprobe.Dial
 	each  time.Duration
 	speed connectivity.Speed
 }
@@ -201,7 +202,7 @@ func (m *measurement) requests(ctx context.Context) error {
 func (m *measurement) request(ctx context.Context) error {
 	to := m.Echo
 	if m.Name != "" {
-		found, err := diagnose.Resolve(ctx, m.dial, m.DNS, m.Name)
+		found, err := netprobe.Resolve(ctx, m.dial, m.DNS, m.Name)
 		if err != nil {
 			return err
 		}

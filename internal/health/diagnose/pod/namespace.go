@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/internal/network/pathmtu"
 )
 
@@ -69,7 +69,7 @@ func (n *namespace) Dial(ctx context.Context, network, address string) (conn net
 
 // dialer returns a Dial that uses a number of threads, which stay in the namespace until stop is called.
 // It takes less time for a connection than Dial, which starts a thread for each.
-func (n *namespace) dialer(threads int) (dial diagnose.Dial, stop func()) {
+func (n *namespace) dialer(threads int) (dial netprobe.Dial, stop func()) {
 	calls, ended := make(chan func(outside error)), make(chan struct{})
 	serve := func(outside error) {
 		for {

@@ -113,7 +113,7 @@ func (p *Pod) dns(ctx context.Context, aims diagnose.Aims) *diagnose.Finding {
 		errs := make([]error, questions)
 		var all sync.WaitGroup
 		for i := range errs {
-			all.Go(func() { errs[i] = diagnose.Lookup(ctx, p.ns.Dial, server, aims.Name) })
+			all.Go(func() { errs[i] = netprobe.Lookup(ctx, p.ns.Dial, server, aims.Name) })
 		}
 		all.Wait()
 		failed := 0

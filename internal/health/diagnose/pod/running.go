@@ -12,8 +12,8 @@ import (
 	"os"
 
 	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
+	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/internal/system/resolvconf"
 )
 
@@ -41,7 +41,7 @@ func namespaceOf(h *host.Host, uid string) (*namespace, error) {
 }
 
 // Dialer returns a function that connects from the network of a running pod of this host.
-func Dialer(h *host.Host, uid string) diagnose.Dial {
+func Dialer(h *host.Host, uid string) netprobe.Dial {
 	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
 		inside := Inside(h, uid, func() error {
 			conn, err = (&net.Dialer{}).DialContext(ctx, network, address)

@@ -47,7 +47,7 @@ func Try(ctx context.Context, p *Pod, attempts []connectivity.Attempt) []connect
 		all.Go(func() {
 			room <- struct{}{}
 			defer func() { <-room }()
-			dial := diagnose.Dial((&net.Dialer{}).DialContext)
+			dial := netprobe.Dial((&net.Dialer{}).DialContext)
 			if a.FromPod || a.Way == connectivity.Size {
 				if p == nil {
 					results[i].Cause = "the node has no test pod"
@@ -62,7 +62,7 @@ func Try(ctx context.Context, p *Pod, attempts []connectivity.Attempt) []connect
 	return results
 }
 
-func try(ctx context.Context, p *Pod, dial diagnose.Dial, a connectivity.Attempt) (r connectivity.Result) {
+func try(ctx context.Context, p *Pod, dial netprobe.Dial, a connectivity.Attempt) (r connectivity.Result) {
 	ctx, cancel := context.WithTimeout(ctx, tryTime)
 	defer cancel()
 	var err error
@@ -72,7 +72,7 @@ func try(ctx context.Context, p *Pod, dial diagnose.Dial, a connectivity.Attempt
 	case connectivity.Echo:
 		err = repeat(ctx, func(ctx context.Context) error { return netprobe.Echo(ctx, dial, a.To, 1) })
 	case connectivity.Name:
-		err = repeat(ctx, func(ctx context.Context) error { return diagnose.Lookup(ctx, dial, a.To, a.Name) })
+		err = repeat(ctx, func(ctx context.Context) error { return netprobe.Lookup(ctx, dial, a.To, a.Name) })
 	case connectivity.Size:
 		r.MTU, r.Full, err = p.size(ctx, a.To)
 	default:

@@ -84,7 +84,7 @@ const atOnce = 32
 
 // Probe tests a Service from a host. dials has the network of the host and, if there is one, that
 // of a pod.
-func Probe(ctx context.Context, h *host.Host, aims Aims, dials ...diagnose.Dial) Seen {
+func Probe(ctx context.Context, h *host.Host, aims Aims, dials ...netprobe.Dial) Seen {
 	var seen Seen
 	var all sync.WaitGroup
 	tried := make([]Tried, len(dials))
@@ -101,7 +101,7 @@ func Probe(ctx context.Context, h *host.Host, aims Aims, dials ...diagnose.Dial)
 	return seen
 }
 
-func try(ctx context.Context, dial diagnose.Dial, aims Aims) Tried {
+func try(ctx context.Context, dial netprobe.Dial, aims Aims) Tried {
 	t := Tried{Targets: make([]string, len(aims.Targets))}
 	var all sync.WaitGroup
 	all.Go(func() { t.lookUp(ctx, dial, aims) })
@@ -119,10 +119,10 @@ func try(ctx context.Context, dial diagnose.Dial, aims Aims) Tried {
 	return t
 }
 
-func (t *Tried) lookUp(ctx context.Context, dial diagnose.Dial, aims Aims) {
+func (t *Tried) lookUp(ctx context.Context, dial netprobe.Dial, aims Aims) {
 	ctx, cancel := context.WithTimeout(ctx, netprobe.Timeout)
 	defer cancel()
-	addresses, err := diagnose.Resolve(ctx, dial, aims.DNS, aims.Name)
+	addresses, err := netprobe.Resolve(ctx, dial, aims.DNS, aims.Name)
 	var dns *net.DNSError
 	switch {
 	case err == nil:
