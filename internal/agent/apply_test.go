@@ -202,7 +202,7 @@ func TestConditionTooLate(t *testing.T) {
 			return "", errors.New("no leader")
 		}
 		events, err := h.apply(waiting(h, 250*time.Millisecond))
-		if err == nil || events[0].State != step.Failed || events[0].Cause != "not within 250ms: no leader" || len(events[0].Evidence) == 0 {
+		if err == nil || events[0].State != step.Failed || events[0].Cause != "not within 250ms: no leader" || events[0].Broken == nil {
 			t.Errorf("%s: %v, %+v", name, err, events)
 		}
 	}

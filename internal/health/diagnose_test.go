@@ -59,7 +59,7 @@ func (s *servers) Await(_ context.Context, name string, c step.Condition) (*step
 	if _, is := c.(apistep.Resolves); !is || name == s.dead {
 		return nil, errors.New("asked " + name + " for another condition")
 	}
-	return &step.Event{Evidence: []string{"first broken link: pod: coredns-1 ended 4 times", "unknown property"}, Remedy: "correct it"}, nil
+	return &step.Event{Broken: &step.BrokenLink{Link: "pod", Says: "coredns-1 ended 4 times"}, Evidence: []string{"unknown property"}, Remedy: "correct it"}, nil
 }
 
 // The control plane that answers is asked, for the objects and for the state of DNS.

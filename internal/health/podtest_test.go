@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -34,7 +35,7 @@ func TestPodsAfterARun(t *testing.T) {
 		"pods apart":   {hosts: &hosts{lost: map[string][]diagnose.Finding{"w-1": apartFrom("w-2")}}, passed: "cp-1 w-2", failed: "w-1", findings: "w-1 pods-apart"},
 		"none starts":  {hosts: &hosts{pods: map[string]*diagnose.Finding{"w-2": diagnose.Start("no")}}, passed: "cp-1 w-1", failed: "w-2", findings: "w-2 pod-sandbox"},
 		"a join":       {hosts: &hosts{pods: map[string]*diagnose.Finding{"cp-1": diagnose.Start("no"), "w-1": diagnose.Start("no")}}, named: []string{"w-2"}, passed: "w-2"},
-		"no DNS":       {hosts: &hosts{lost: map[string][]diagnose.Finding{"w-2": apartFrom("cp-1")}, evidence: []string{"DNS: it loops"}}, named: []string{"w-2"}, failed: "w-2", findings: "cp-1 wait w-2 pods-apart"},
+		"no DNS":       {hosts: &hosts{lost: map[string][]diagnose.Finding{"w-2": apartFrom("cp-1")}, broken: &step.BrokenLink{Link: "DNS", Says: "it loops"}}, named: []string{"w-2"}, failed: "w-2", findings: "cp-1 wait w-2 pods-apart"},
 		"no network":   {hosts: &hosts{dead: "cp-1"}, cni: inventory.CustomCNI, untested: "no pod network"},
 		"other plugin": {hosts: &hosts{pods: map[string]*diagnose.Finding{"w-2": calico}}, named: []string{"w-2"}, untested: "calico"},
 	} {

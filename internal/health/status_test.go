@@ -48,7 +48,7 @@ type hosts struct {
 	report      string    // of the reconciler
 	ends        time.Time // the certificates of w-1; zero is in a year
 	renewal     []string  // errors of their last renewal
-	evidence    []string
+	broken      *step.BrokenLink
 	snapshots   string // what muster-etcd prints; empty is no backup yet
 
 	mu    sync.Mutex
@@ -138,7 +138,7 @@ func (h *hosts) PodReaches(_ context.Context, host string, aims diagnose.Aims) (
 	}
 	h.aims[host] = aims
 	lost := h.lost[host]
-	return diagnose.Reached{Pods: len(aims.Pods) - len(lost), API: true, DNS: len(h.evidence) == 0, Findings: lost}, nil
+	return diagnose.Reached{Pods: len(aims.Pods) - len(lost), API: true, DNS: h.broken == nil, Findings: lost}, nil
 }
 
 func (h *hosts) EndPod(_ context.Context, host string) error {
@@ -149,10 +149,10 @@ func (h *hosts) EndPod(_ context.Context, host string) error {
 }
 
 func (h *hosts) Await(context.Context, string, step.Condition) (*step.Event, error) {
-	if len(h.evidence) == 0 {
+	if h.broken == nil {
 		return nil, nil
 	}
-	return &step.Event{State: step.Failed, Evidence: h.evidence, Remedy: "do it"}, nil
+	return &step.Event{State: step.Failed, Broken: h.broken, Remedy: "do it"}, nil
 }
 
 func look(t *testing.T, h *hosts) health.Status {
@@ -233,7 +233,7 @@ func TestUnhealthy(t *testing.T) {
 		"pods apart": {spoil: func(h *hosts) {
 			h.lost = map[string][]diagnose.Finding{"w-1": {*diagnose.Apart("cp-1", netip.Addr{}, errors.New("no answer"), "")}}
 		}, host: "w-1", says: "does not reach pods of cp-1"},
-		"no names":     {spoil: func(h *hosts) { h.evidence = []string{"first broken link: DNS: it asks itself", "Loop"} }, host: "cp-1", says: "it asks itself"},
+		"no names":     {spoil: func(h *hosts) { h.broken = &step.BrokenLink{Link: "DNS", Says: "it asks itself"} }, host: "cp-1", says: "it asks itself"},
 		"no API":       {spoil: func(h *hosts) { h.nodes = "" }, host: "cp-1", says: "connection refused"},
 		"disk full":    {spoil: func(h *hosts) { h.nodes = node("", `{"type": "DiskPressure", "status": "True", "message": "disk"}`) }, host: "w-1", says: "DiskPressure"},
 		"certificates": {spoil: func(h *hosts) { h.ends = time.Now().AddDate(0, 0, 20) }, host: "w-1", says: "the first of them expires on "},
@@ -271,7 +271,7 @@ func TestBareHosts(t *testing.T) {
 		t.Errorf("one of three: %+v", w)
 	}
 	h = healthy()
-	h.nodes, h.evidence = "", []string{"first broken link: socket: connection refused"}
+	h.nodes, h.broken = "", &step.BrokenLink{Link: "socket", Says: "connection refused"}
 	h.bare = []string{"cp-1", "w-1", "w-2"}
 	for _, host := range look(t, h).Hosts {
 		if !host.Bare() || len(host.Findings) != 1 {

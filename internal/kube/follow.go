@@ -38,7 +38,7 @@ func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path stri
 			update(event, object)
 			return nil
 		})
-		if err != nil {
+		if err != nil && !errors.As(err, new(brokenError)) {
 			return fmt.Errorf("watch %s: %w", path, err)
 		}
 		if version == "" || time.Since(begun) < shortWatch {
@@ -46,6 +46,9 @@ func Follow[T any](ctx context.Context, api StreamAPI, as Credentials, path stri
 		}
 	}
 }
+
+// brokenError is the end of the connection of a watch, as when its server restarts.
+type brokenError struct{ error }
 
 // shortWatch is the time below which a watch is not continued: the caller pauses before the next attempt.
 const shortWatch = 10 * time.Second
@@ -76,7 +79,9 @@ func Watch[T any](ctx context.Context, api StreamAPI, as Credentials, path, vers
 			return "", err
 		case errors.Is(err, io.EOF) && ctx.Err() == nil:
 			return version, nil
-		case err != nil, event.Type == "ERROR": // the connection broke, or the version is too old
+		case err != nil:
+			return "", brokenError{err}
+		case event.Type == "ERROR": // the version is too old
 			return "", nil
 		}
 		var head Any

@@ -114,36 +114,33 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	task := func(part string, steps step.List, needs ...plan.ID) plan.Task {
-		return plan.Task{Host: h.Name, Phase: p.Name(), Part: part, Steps: steps, Needs: needs}
+	task := func(part string, kind plan.TaskKind, steps step.List, needs ...plan.ID) plan.Task {
+		return plan.Task{Host: h.Name, Phase: p.Name(), Part: part, Kind: kind, Steps: steps, Needs: needs}
 	}
-	install := task("install", stage, preflight.Task(h.Name))
-	install.Kind = plan.Upload
+	install := task("install", plan.Upload, stage, preflight.Task(h.Name))
 	// The API server reads them when it starts. They are in this phase, so that any part of a
 	// plan that starts one has them.
-	secrets := task("keys", step.List{keys.Keys(c, h, keys.Now())}, cert.Task(h.Name))
-	secrets.Kind = plan.Keys
+	secrets := task("keys", plan.Keys, step.List{keys.Keys(c, h, keys.Now())}, cert.Task(h.Name))
 	if creator := c.ControlPlane().Name; h.Name != creator {
 		secrets.Needs = append(secrets.Needs, id(creator, "keys"))
 	}
-	api := task("", server, slices.Concat(etcd.Before(c, h), first(c, h), successors(c, h), []plan.ID{install.ID(), cert.Task(h.Name), secrets.ID()})...)
-	api.Kind = plan.APIServer
+	api := task("", plan.APIServer, server, slices.Concat(etcd.Before(c, h), first(c, h), successors(c, h), []plan.ID{install.ID(), cert.Task(h.Name), secrets.ID()})...)
 	elect := elected(c, h)
 	tasks, err := withEvents(c, h, api)
 	if err != nil {
 		return nil, err
 	}
-	tasks = slices.Concat([]plan.Task{install, secrets}, tasks, []plan.Task{task("controllers", controllers, append(elect, api.ID())...)})
+	tasks = slices.Concat([]plan.Task{install, secrets}, tasks, []plan.Task{task("controllers", plan.Controllers, controllers, append(elect, api.ID())...)})
 	if h.Name == c.ControlPlane().Name {
 		objects, err := objects(c)
 		if err != nil {
 			return nil, err
 		}
-		tasks = append(tasks, task("objects", objects, api.ID()))
+		tasks = append(tasks, task("objects", plan.Controllers, objects, api.ID()))
 	}
 	return append(tasks,
-		task("scheduler", scheduler, append(elect, api.ID(), Ready(c))...),
-		task("approver", approver, api.ID(), Ready(c)),
+		task("scheduler", plan.Controllers, scheduler, append(elect, api.ID(), Ready(c))...),
+		task("approver", plan.Controllers, approver, api.ID(), Ready(c)),
 	), nil
 }
 

@@ -61,7 +61,7 @@ func TestLabels(t *testing.T) {
 			continue
 		}
 		object, ok := task.Steps[0].(step.Object)
-		if !ok || object.As != c.AsAdmin() || !strings.Contains(object.YAML, `node-role.kubernetes.io/ingress: ""`) {
+		if !ok || object.As != c.AsAdmin() || !strings.Contains(object.YAML, `"node-role.kubernetes.io/ingress":""`) {
 			t.Errorf("got %+v", task.Steps[0])
 		}
 		return

@@ -70,7 +70,7 @@ func TestAddonsHaveRecipes(t *testing.T) {
 func TestProgramsWithRoots(t *testing.T) {
 	for _, r := range []recipe{alertmanager(), traefik()} {
 		build, _ := r.makers[0].(goBuild)
-		if !strings.Contains(fmt.Sprint(build.imports), build.dir+"/roots") {
+		if !strings.Contains(fmt.Sprint(build.imports), "muster/bundle/modules/"+filepath.Base(build.dir)+"/roots") {
 			t.Errorf("%s does not import its package roots", r.name)
 		}
 		if _, err := os.Stat(filepath.Join("../../..", build.dir, "roots")); err != nil {

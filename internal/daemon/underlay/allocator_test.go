@@ -69,7 +69,7 @@ func (s *server) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byt
 		return nil, refused(http.StatusNotFound)
 	case c.Method == http.MethodGet:
 		return json.Marshal(old)
-	case !strings.Contains(string(c.Body), fmt.Sprintf(`"resourceVersion": %q`, old.Metadata.ResourceVersion)):
+	case !strings.Contains(string(c.Body), fmt.Sprintf(`"resourceVersion":%q`, old.Metadata.ResourceVersion)):
 		return nil, refused(http.StatusConflict)
 	case c.Method == http.MethodDelete:
 		delete(s.addresses, name)
