@@ -77,7 +77,7 @@ func localPath() recipe {
 	r := addonImage("local-path-provisioner", localPathVersion, module, module, "main.VERSION")
 	build, _ := r.makers[0].(goBuild)
 	build.imports = otherImports{"main.go": {
-		`pvController "sigs.k8s.io/sig-storage-lib-external-provisioner/v11/controller"`: `pvController "github.com/muster-project/muster/` + build.dir + `/retention"`,
+		`pvController "sigs.k8s.io/sig-storage-lib-external-provisioner/v11/controller"`: `pvController "github.com/muster-project/muster/bundle/modules/local-path-provisioner/retention"`,
 	}}
 	r.makers = []maker{build, goBuild{dir: build.dir, programs: []program{{"volume", "./volume"}}}}
 	r.image.Layers = append(r.image.Layers, layer{{Path: "/volume", File: "volume"}})
