@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package debugcmd has the commands below `muster debug`.
+// Package debugcmd has the commands that diagnose Services, pods and the network.
 package debugcmd
 
 import (
