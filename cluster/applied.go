@@ -136,7 +136,7 @@ func (c *Cluster) followsCluster(s State, former inventory.Inventory) bool {
 	if !s.Upgrades(c.Inventory) {
 		former.Kubernetes = present.Kubernetes
 	}
-	return bytes.Equal(former.YAML(), present.YAML())
+	return bytes.Equal(inventory.Marshal(former), inventory.Marshal(present))
 }
 
 // removed returns what a former inventory provides and the present one does not.

@@ -95,7 +95,7 @@ func (c *Cluster) keys(named []age.Identity) (all []age.Identity, err error) {
 // source returns the inventory for the backups, which a restore needs.
 func (c *Cluster) source() []byte {
 	if c.Source == nil {
-		return c.Inventory.YAML()
+		return inventory.Marshal(c.Inventory)
 	}
 	return c.Source
 }

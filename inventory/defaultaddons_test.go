@@ -44,7 +44,7 @@ func TestAddonsThatTheFileDoesNotName(t *testing.T) {
 			if got := strings.Join(names, " "); err != nil || got != c.want {
 				t.Fatalf("%+v: %q, %v, from\n%s", c, got, err, text)
 			}
-			text = inv.YAML()
+			text = inventory.Marshal(inv)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestBaseFiles(t *testing.T) {
 		t.Run(filepath.Base(archive), func(t *testing.T) {
 			own := unpack(t, archive)
 			inv, err := inventory.ParseIn(bytes.NewReader(read(t, own)), filepath.Dir(own))
-			got := inv.YAML()
+			got := inventory.Marshal(inv)
 			if err != nil {
 				got = []byte(err.Error() + "\n")
 			}
@@ -68,7 +68,7 @@ func TestStandaloneAndExplain(t *testing.T) {
 	if got, err := inventory.ParseIn(bytes.NewReader(alone), dir); err != nil || !reflect.DeepEqual(got, want) || bytes.Contains(alone, []byte(dir)) {
 		t.Errorf("alone it is %v\n%s", err, alone)
 	}
-	if same, err := inventory.Standalone(want.YAML(), dir); err != nil || !bytes.Equal(same, want.YAML()) {
+	if same, err := inventory.Standalone(inventory.Marshal(want), dir); err != nil || !bytes.Equal(same, inventory.Marshal(want)) {
 		t.Errorf("a file without a base changed: %v\n%s", err, same)
 	}
 	explained, several, err := inventory.Explain(text, dir, own)

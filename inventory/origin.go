@@ -17,7 +17,7 @@ func Standalone(text []byte, dir string) ([]byte, error) {
 	if err != nil || len(r.files) == 1 {
 		return text, err
 	}
-	return f.inventory().YAML(), nil
+	return Marshal(f.inventory()), nil
 }
 
 // Explain returns the normal form of an inventory file with a comment at each value: the file and line that have it, or

@@ -60,7 +60,7 @@ func ParseInstalled(in io.Reader, dir string) (inv Inventory, standalone []byte,
 	case len(ignored) > 1, ignored != nil && !kubernetes.Retired(f.inv.Kubernetes):
 		return Inventory{}, nil, ignored
 	case len(r.files) > 1:
-		text = f.inventory().YAML()
+		text = Marshal(f.inventory())
 	}
 	return f.inventory().in(dir), text, nil
 }

@@ -23,7 +23,7 @@ func TestParse(t *testing.T) {
 	for _, path := range inputs(t) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			inv, err := inventory.Parse(bytes.NewReader(read(t, path)))
-			got := inv.YAML()
+			got := inventory.Marshal(inv)
 			if err != nil {
 				got = []byte(err.Error() + "\n")
 			}
@@ -40,9 +40,9 @@ func TestNormalFormReadsBack(t *testing.T) {
 			continue
 		}
 		valid++
-		again, err := inventory.Parse(bytes.NewReader(inv.YAML()))
+		again, err := inventory.Parse(bytes.NewReader(inventory.Marshal(inv)))
 		if err != nil {
-			t.Fatalf("%s: the normal form has faults: %v\n%s", path, err, inv.YAML())
+			t.Fatalf("%s: the normal form has faults: %v\n%s", path, err, inventory.Marshal(inv))
 		}
 		if !reflect.DeepEqual(inv, again) {
 			t.Errorf("%s: read back as\n%+v\nwant\n%+v", path, again, inv)
@@ -67,7 +67,7 @@ func TestOrderMeansNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(first, second) {
-		t.Errorf("the order in the file changed the value:\n%s\n%s", first.YAML(), second.YAML())
+		t.Errorf("the order in the file changed the value:\n%s\n%s", inventory.Marshal(first), inventory.Marshal(second))
 	}
 }
 
@@ -154,12 +154,12 @@ func FuzzParse(f *testing.F) {
 			checkFaults(t, err, inventory.MostLines(data))
 			return
 		}
-		again, err := inventory.Parse(bytes.NewReader(inv.YAML()))
+		again, err := inventory.Parse(bytes.NewReader(inventory.Marshal(inv)))
 		if err != nil {
-			t.Fatalf("the normal form has faults: %v\n%s", err, inv.YAML())
+			t.Fatalf("the normal form has faults: %v\n%s", err, inventory.Marshal(inv))
 		}
 		if !reflect.DeepEqual(inv, again) {
-			t.Fatalf("read back as\n%s\nwant\n%s", again.YAML(), inv.YAML())
+			t.Fatalf("read back as\n%s\nwant\n%s", inventory.Marshal(again), inventory.Marshal(inv))
 		}
 	})
 }
@@ -210,7 +210,7 @@ func TestEtcdQuota(t *testing.T) {
 		inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.36.3\netcd: {quota: " + text + "}\n" +
 			"hosts: [{name: cp-1, address: 192.0.2.1, roles: [control-plane, etcd]}]\n"))
 		if err == nil {
-			inv, err = inventory.ParseStored(inv.YAML())
+			inv, err = inventory.ParseStored(inventory.Marshal(inv))
 		}
 		if inv.EtcdQuota != want || (err != nil) != (want == 0) {
 			t.Errorf("%s: %d, %v", text, inv.EtcdQuota, err)

@@ -43,7 +43,7 @@ hosts:
 		got := fmt.Sprintf("%d %s by size %t, events %t, pods %d", inv.Size().Hosts, inv.Network.Pods, inv.Network.PodsBySize, inv.OwnEvents(), inv.Network.MaxPods())
 		if err != nil {
 			got = err.Error()
-		} else if again, err := inventory.Parse(strings.NewReader(string(inv.YAML()))); err != nil ||
+		} else if again, err := inventory.Parse(strings.NewReader(string(inventory.Marshal(inv)))); err != nil ||
 			again.Size() != inv.Size() || again.OwnEvents() != inv.OwnEvents() || again.Network.Mask() != inv.Network.Mask() {
 			t.Errorf("%q: the normal form has other settings: %v", c.keys, err)
 		}

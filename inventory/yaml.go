@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// YAML returns the inventory in normal form: defaults written out, hosts sorted
-// by name. Parse reads it back to an equal value.
-func (i Inventory) YAML() []byte { return encode(i.normal()) }
+// Marshal returns an inventory in normal form: defaults written out, hosts sorted by name. Parse reads it back to an
+// equal value. As a method, it would link the reader of the file into each program of the hosts.
+func Marshal(i Inventory) []byte { return encode(i.normal()) }
 
 func (i Inventory) normal() any {
 	f := file{inv: i}

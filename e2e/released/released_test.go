@@ -91,7 +91,7 @@ func (s samples) testInventory(t *testing.T) {
 	text := s.read(t, "inventory.yaml")
 	inv, err := inventory.ParseStored(text)
 	must(t, err)
-	keepsLines(t, text, inv.YAML())
+	keepsLines(t, text, inventory.Marshal(inv))
 }
 
 func (s samples) testBackupAndMark(t *testing.T) {

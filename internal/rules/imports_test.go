@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"backup", "internal/catalogue", "internal/inventoryfile/shape"},
 	{"inventory", "remote", "internal/daemon/proxier", "internal/daemon/shim", "deploy", "release"},
 	{"templates", "addons", "remote/ssh", "internal/agent/host", "internal/backupcopy/replica", "internal/backupcopy/standby", "internal/backupcopy/target",
-		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/testutil/sshtest", "internal/workerpool"},
+		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/terminal", "internal/testutil/sshtest", "internal/workerpool"},
 	{"internal/lab", "internal/daemon/balancer", "internal/daemon/etcd", "internal/workerpool/revision", "internal/workerpool/driver"},
 	{"internal/testutil/apiservertest"},
 	// Steps, and what runs on a host.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cmd/internal/ui/terminal"
 	"github.com/muster-project/muster/cmd/internal/ui/uitest"
 	"github.com/muster-project/muster/internal/poll"
+	"github.com/muster-project/muster/internal/terminal"
 	"github.com/muster-project/muster/internal/testutil/golden"
 )
 

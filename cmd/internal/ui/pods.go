@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/muster-project/muster/cmd/internal/ui/terminal"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/terminal"
 	"github.com/muster-project/muster/remote"
 )
 

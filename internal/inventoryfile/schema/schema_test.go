@@ -64,7 +64,7 @@ func TestInventoriesFitTheSchema(t *testing.T) {
 			continue
 		}
 		valid++
-		for _, form := range []string{string(text), string(inv.YAML())} {
+		for _, form := range []string{string(text), string(inventory.Marshal(inv))} {
 			if err := s.Validate(decode(t, form)); err != nil {
 				t.Errorf("%s: %v", path, err)
 			}

@@ -111,7 +111,7 @@ func (o *inventoryShowOptions) run(_ context.Context, s console.Streams, _ []str
 		o.origins = several
 	}
 	if !o.origins {
-		explained = inv.YAML()
+		explained = inventory.Marshal(inv)
 	}
 	_, err = s.Out.Write(explained)
 	return err

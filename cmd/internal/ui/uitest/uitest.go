@@ -15,7 +15,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/muster-project/muster/cmd/internal/ui/terminal"
+	"github.com/muster-project/muster/internal/terminal"
 )
 
 // timeout is how long a page or a shell may take on a busy computer.
