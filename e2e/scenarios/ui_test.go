@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cmd/internal/ui/uitest"
 	"github.com/muster-project/muster/internal/terminal"
+	"github.com/muster-project/muster/internal/testutil/uitest"
 )
 
 // webPages opens every page of `muster ui` for a cluster of one machine, types into a shell, and opens pages again

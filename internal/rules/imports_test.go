@@ -26,7 +26,7 @@ var layers = [][]string{
 	{"templates", "addons", "remote/ssh", "internal/agent/host", "internal/backupcopy/replica", "internal/backupcopy/standby", "internal/backupcopy/target",
 		"internal/bundle", "internal/cmdline", "internal/image", "internal/inventoryfile", "internal/terminal", "internal/testutil/sshtest", "internal/workerpool"},
 	{"internal/lab", "internal/daemon/balancer", "internal/daemon/etcd", "internal/workerpool/revision", "internal/workerpool/driver"},
-	{"internal/testutil/apiservertest"},
+	{"internal/testutil/apiservertest", "internal/testutil/uitest"},
 	// Steps, and what runs on a host.
 	{"internal/step"},
 	{"internal/units", "internal/health/diagnose", "plan/history"},

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/cmd/internal/ui/uitest"
+	"github.com/muster-project/muster/internal/testutil/uitest"
 )
 
 func TestOnlyTheUsersBrowserGetsIn(t *testing.T) {

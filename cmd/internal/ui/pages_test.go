@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-project/muster/cmd/internal/ui/uitest"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/terminal"
 	"github.com/muster-project/muster/internal/testutil/golden"
+	"github.com/muster-project/muster/internal/testutil/uitest"
 )
 
 func has(t *testing.T, p uitest.Page, parts ...string) {
