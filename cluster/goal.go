@@ -88,7 +88,7 @@ func (c *Cluster) Plan(s State, g Goal) (plan.Plan, error) {
 	if len(p.Tasks) > 0 {
 		p.Goal = kindOf(c.Inventory, s, g, p).name
 		p.Losses = g.losses(s, p)
-		err = cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)), s.keepsVolumes(p))
+		err = cmp.Or(err, s.leavesKeys(c.Inventory, resetHosts(p)), errors.Join(s.keepsVolumes(p), s.keepsPods(p)))
 	}
 	return p, err
 }

@@ -100,7 +100,7 @@ func (s State) lostWith(hosts []string, deleteVolumes bool) []plan.Loss {
 	if deleteVolumes || s.volumes != nil {
 		all = append(all, s.VolumesOn(hosts)...)
 	}
-	return all
+	return append(all, s.podsOn(hosts)...)
 }
 
 func (s State) backupsOn(hosts []string) []plan.Loss {

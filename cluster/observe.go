@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/eviction"
 	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/inventory"
@@ -72,6 +73,8 @@ type State struct {
 	addonVolumes map[string][]string
 	// volumes is nil if they are not known; see Assess.
 	volumes []kube.PinnedVolume
+	// evicted are the pods that a drain takes from hosts that leave, by host.
+	evicted map[string][]eviction.Pod
 	// dependentClaims are those of phases.Cluster; see Assess.
 	dependentClaims []manifeststep.DependentClaim
 	// policies is what Assess has found out about a cluster that does not enforce NetworkPolicies yet.

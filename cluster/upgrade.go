@@ -92,8 +92,9 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 	if s, err = g.assessPools(c, s); err != nil {
 		return s, err
 	}
-	if slices.ContainsFunc(c.Inventory.Hosts, func(h inventory.Host) bool { return len(s.lostRoles(c.Inventory, h)) > 0 }) {
-		s = c.withVolumes(ctx, s)
+	keepsRoles := func(h inventory.Host) bool { return len(s.lostRoles(c.Inventory, h)) == 0 }
+	if leaving := slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), keepsRoles); len(leaving) > 0 {
+		s = c.withEvicted(ctx, c.withVolumes(ctx, s), inventory.Names(leaving))
 	}
 	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, s))
 	if g.Restored {

@@ -44,6 +44,9 @@ func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {
 		return Result{}, err
 	}
 	c.warnLeftOut(s)
+	if !g.Dead { // here, and not in Assess: the pod of one member must not stop a pool from removing the others
+		s = c.withEvicted(ctx, s, g.Hosts)
+	}
 	r, err := c.planned(ctx, s, g)
 	if ready := slices.DeleteFunc(slices.Clone(g.Hosts), func(name string) bool { return !s.Nodes[name].Ready() }); err == nil && g.Dead && len(ready) > 0 {
 		c.warn("these nodes are still Ready, and are removed only if they become NotReady within two minutes: " + prose.ShortList(ready))

@@ -18,6 +18,7 @@ const (
 	LossKeys     LossKind = "keys"
 	LossBackups  LossKind = "backups"
 	LossVolume   LossKind = "volume"
+	LossPods     LossKind = "pods" // without a controller
 	LossNodes    LossKind = "nodes"
 	LossRollback LossKind = "rollback" // to the former version of Kubernetes
 )

@@ -11,10 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
 )
@@ -105,6 +107,29 @@ func TestALocalVolumeStopsARemovalBeforeTheQuestion(t *testing.T) {
 		c.Options.Confirm, g.Drain.DeleteLocalData = cluster.Yes, true
 		if r, err := c.Remove(t.Context(), g); err != nil || !lists(r) {
 			t.Errorf("as the refusal advises: %v, with the losses %v", err, r.Plan.Losses)
+		}
+	})
+}
+
+func TestAPodWithoutAControllerStopsARemovalBeforeTheQuestion(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 2})
+	w := f.Machines[2].Name
+	f.AddObject(kube.Object(kube.Pods, "shop", "db"), "{metadata: {namespace: shop, name: db}, spec: {nodeName: "+w+", volumes: [{name: cache, emptyDir: {}}]}, status: {phase: Running}}")
+	f.open(func(c *cluster.Cluster) {
+		c.Options.DryRun = true
+		for refusal, drain := range map[string]leave.Drain{
+			"has no controller":      {DeleteLocalData: true},
+			"keeps data on the node": {DeleteUnmanaged: true},
+			"<nil>":                  {DeleteLocalData: true, DeleteUnmanaged: true},
+		} {
+			drain.Timeout = time.Minute
+			r, err := c.Remove(t.Context(), cluster.Remove{Hosts: []string{w}, Drain: drain})
+			if !strings.Contains(fmt.Sprint(err), refusal) {
+				t.Errorf("got %v, want %q", err, refusal)
+			}
+			if text := r.Question.String(); !strings.Contains(text, "the pod shop/db on "+w) || !strings.Contains(text, "the emptyDir data of pod shop/db") {
+				t.Errorf("the losses lack the pod: %s", text)
+			}
 		}
 	})
 }

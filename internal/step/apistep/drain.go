@@ -161,7 +161,7 @@ func (r drainer) round(ctx context.Context) (waitsFor string, err error) {
 	if err != nil || len(left) == 0 {
 		return "", err
 	}
-	if err := cmp.Or(r.losses(left), r.nodeLost(ctx)); err != nil {
+	if err := cmp.Or(r.Refusal(left), r.nodeLost(ctx)); err != nil {
 		return "", err
 	}
 	if r.Elsewhere {
@@ -199,11 +199,11 @@ func (d Drain) loss(p eviction.Pod) string {
 	return ""
 }
 
-// losses returns an error if an eviction would destroy data or a pod without a controller.
-func (r drainer) losses(left []eviction.Pod) error {
+// Refusal returns an error if the eviction of some pods would destroy data or a pod without a controller, and is not allowed to.
+func (d Drain) Refusal(left []eviction.Pod) error {
 	var all []string
 	for _, p := range left {
-		if loss := r.loss(p); loss != "" {
+		if loss := d.loss(p); loss != "" {
 			all = append(all, loss)
 		}
 	}
