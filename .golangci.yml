@@ -87,9 +87,9 @@ linters:
       # was written is closed with a look at the error: that is for review.
       - text: Error return value of .*[cC]lose. is not checked
         linters: [errcheck]
-      # The contract of these stands on the interfaces in step.go, once.
+      # The contract of these stands on the interfaces of package step, once.
       - path: ^internal/step/
-        text: (Touches|Within|Depends|OnNodes|UnitNames|Requests|Reset) should have comment
+        text: (Touches|Within|Depends|OnNodes|UnitNames|Requests|Reset|Changes|UndoOn|Reviewed|ReadsClock|Describe|Edits|HandsOver) should have comment
         linters: [revive]
       - path: (_test\.go|test/[^/]*\.go)$
         linters: [bodyclose, forbidigo]

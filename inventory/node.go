@@ -15,20 +15,20 @@ import (
 	"github.com/muster-project/muster/internal/text/nearest"
 )
 
-func (h *hostText) keys() []key {
-	address := field(&h.addresses, (*reader).hostAddresses).shaped(textOrList).inOneLine().as(h.Addresses())
-	if !h.Second.IsValid() {
-		address = address.as(h.Address)
+func (t *hostText) keys() []key {
+	address := field(&t.addresses, (*reader).hostAddresses).shaped(textOrList).inOneLine().as(t.Addresses())
+	if !t.Second.IsValid() {
+		address = address.as(t.Address)
 	}
 	return slices.Concat([]key{
-		{"name", field(&h.Name, (*reader).nodeName), "", "name of the node; or a range, such as w-[001-400]; required"},
+		{"name", field(&t.Name, (*reader).nodeName), "", "name of the node; or a range, such as w-[001-400]; required"},
 		{"address", address, "", "IP address at which other hosts reach this host, one of each IP family; for a range of hosts: 10.0.1.1-10.0.2.144; required"},
-		{"roles", accumulated(&h.Roles, (*reader).role).shaped(shape.ListOf(shape.OneOf(string(ControlPlane), string(Etcd), string(Worker)))).inOneLine(), "",
+		{"roles", accumulated(&t.Roles, (*reader).role).shaped(shape.ListOf(shape.OneOf(string(ControlPlane), string(Etcd), string(Worker)))).inOneLine(), "",
 			"roles of the host; required"},
-	}, h.placeKeys(), []key{
-		{"names", field(&h.Names, (*reader).namesOrAddresses).inOneLine(), "", "more names and addresses for the kubelet's certificate"},
-	}, h.nodeKeys("this host"), []key{
-		{"ssh", section("ssh", &h.ssh, (*reader).hostSSH), "", "SSH settings for this host, which override the top-level ssh"},
+	}, t.placeKeys(), []key{
+		{"names", field(&t.Names, (*reader).namesOrAddresses).inOneLine(), "", "more names and addresses for the kubelet's certificate"},
+	}, t.nodeKeys("this host"), []key{
+		{"ssh", section("ssh", &t.ssh, (*reader).hostSSH), "", "SSH settings for this host, which override the top-level ssh"},
 	})
 }
 

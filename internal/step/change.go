@@ -139,6 +139,7 @@ func missingDirs(h *host.Host, dir string) []Change {
 	return all
 }
 
+// AllChanges returns what some steps would change, in their order.
 func AllChanges(ctx context.Context, h *host.Host, steps List) ([]Change, error) {
 	var all []Change
 	for _, s := range steps {

@@ -147,6 +147,7 @@ type Image struct {
 var _ = Declare[Image]("image", Stays)
 
 const (
+	// Ctr is containerd's client on a host.
 	Ctr       = "/opt/muster/bin/ctr"
 	ImagesDir = "/var/lib/muster/images"
 	// ContainerdDir is where containerd keeps images.
@@ -164,6 +165,7 @@ func (i Image) Touches() []Touch { return nil }
 // Blobs returns the image's archive.
 func (i Image) Blobs() []Blob { return []Blob{i.Blob} }
 
+// Stamp returns the path of the file that records the import of the image.
 func (i Image) Stamp() string {
 	return ImagesDir + "/" + strings.NewReplacer("/", "_", ":", "_").Replace(i.Ref)
 }

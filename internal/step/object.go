@@ -90,6 +90,7 @@ func (o Object) String() string { return fmt.Sprintf("object %s/%s", o.Path, o.N
 // Touches returns nil: the step changes nothing on the host.
 func (o Object) Touches() []Touch { return nil }
 
+// URL returns the path of the object in the API, followed by a query.
 func (o Object) URL(query string) string {
 	return fmt.Sprintf("%s/%s%s", o.Path, url.PathEscape(o.Name), query)
 }
@@ -161,6 +162,7 @@ func (o Object) document(h *host.Host) ([]byte, error) {
 	return []byte(text), err
 }
 
+// Apply sends the object as a server-side apply, and returns the answer. The query may add options, such as a dry run.
 func (o Object) Apply(ctx context.Context, h *host.Host, query string) ([]byte, error) {
 	return o.patch(ctx, h, "&force=true"+query)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
+// Exists reports whether a host has a path.
 func Exists(h *host.Host, path string) (bool, error) {
 	_, err := os.Lstat(h.Path(path))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -40,4 +41,5 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
+// InPKI returns the path of a file in the directory of certificates.
 func InPKI(file string) string { return path.Join(templates.PKIDir, file) }

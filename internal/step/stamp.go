@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	// StampDir has, for each unit, the checksums of the inputs on which it was started.
 	StampDir = "/run/muster/units/"
 	// restartStamp matches no inputs.
 	restartStamp = "to be restarted"

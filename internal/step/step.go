@@ -38,6 +38,7 @@ type Waits struct{}
 
 func (Waits) Touches() []Touch { return nil }
 
+// Do returns an error: the agent waits for a condition instead.
 func (Waits) Do(context.Context, *host.Host) error {
 	return errors.New("a condition cannot be executed")
 }
@@ -143,6 +144,7 @@ type Touch struct {
 	Inherited bool `json:"Inherited,omitempty"`
 }
 
+// TouchPaths returns the touches of a step that may overwrite some files.
 func TouchPaths(names ...string) []Touch {
 	touches := make([]Touch, len(names))
 	for i, n := range names {

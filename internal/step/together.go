@@ -102,6 +102,7 @@ func (t Together) Do(ctx context.Context, h *host.Host) error {
 	return nil
 }
 
+// StartEach starts the units that do not run on their present inputs.
 func StartEach(ctx context.Context, h *host.Host, units []Unit) error {
 	for _, u := range units {
 		if err := u.Do(ctx, h); err != nil {

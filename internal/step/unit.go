@@ -39,6 +39,7 @@ func (u Unit) Changes(context.Context, *host.Host) ([]Change, error) {
 	return []Change{{Target: Target{TargetUnit, u.Name}, back: u}}, nil
 }
 
+// UnitDir has the files of muster's units.
 const UnitDir = "/etc/systemd/system/"
 
 func (u Unit) String() string { return "unit " + u.Name }
@@ -139,6 +140,7 @@ func (u Unit) Explain(ctx context.Context, h *host.Host) []string { return Expla
 
 func (u Unit) inputs() []string { return append([]string{UnitDir + u.Name}, u.Inputs...) }
 
+// ExplainUnit returns the state of a unit and the last lines of its journal.
 func ExplainUnit(ctx context.Context, h *host.Host, name string) []string {
 	var lines []string
 	if state, err := h.Units.State(ctx, name); err == nil {

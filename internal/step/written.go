@@ -43,6 +43,7 @@ func NoteDone(h *host.Host, s Step) {
 	}
 }
 
+// NoteFileWritten records the content that muster has written to a file, so that a later edit is noticed.
 func NoteFileWritten(h *host.Host, name string) {
 	note := h.Path(writtenPath(name))
 	_ = os.Remove(note + linkSuffix)

@@ -81,8 +81,10 @@ func (n Node) hasTaint(key string) bool {
 	})
 }
 
+// NodePath returns the path of a Node in the API.
 func NodePath(name string) string { return kube.Object(kube.Nodes, "", name) }
 
+// GetNode reads a Node.
 func GetNode(ctx context.Context, h *host.Host, as kube.Credentials, name string) (Node, error) {
 	var n Node
 	return n, step.GetObject(ctx, h, as, NodePath(name), &n)

@@ -39,7 +39,7 @@ func (p pair) target(name string) string { return path.Join(path.Base(p.dir()), 
 
 // links are the two paths with the names of their files in the directory.
 func (p pair) links() []step.Link {
-	return []step.Link{{p.key, p.target("key")}, {p.cert, p.target("crt")}}
+	return []step.Link{{Path: p.key, Target: p.target("key")}, {Path: p.cert, Target: p.target("crt")}}
 }
 
 // right reports whether both files have the right modes and owners.

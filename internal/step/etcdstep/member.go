@@ -171,6 +171,7 @@ func members(ctx context.Context, h *host.Host) ([]etcd.Member, error) {
 	return list.Members, err
 }
 
+// MemberCommand returns the command line of muster-etcd with some arguments.
 func MemberCommand(args ...string) []string {
 	return append([]string{templates.BinDir + "/muster-etcd", "--config", templates.EtcdConfigPath}, args...)
 }

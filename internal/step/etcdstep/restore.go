@@ -75,6 +75,7 @@ type NoMember struct {
 
 var _ = step.Declare[NoMember]("no-member", step.ReasonOther)
 
+// MemberDir has the database and the log of a host's member.
 const MemberDir = templates.EtcdDataDir + "/member"
 
 func (n NoMember) String() string { return "no data of the former etcd" }
