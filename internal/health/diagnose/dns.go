@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 
 	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/network/netprobe"
 	"github.com/muster-project/muster/internal/step/apistep"
 )
@@ -23,13 +25,20 @@ func (h prober) servers(c apistep.Resolves) link {
 		if err != nil {
 			return nil // the previous link has checked this
 		}
+		// They are read first, as a lookup without an answer may use up the time.
+		policies, _ := SystemPolicies(kube.Reader(ctx, h.API, c.As)) // without them the finding only lacks its cause
 		for _, p := range pods {
 			ip, err := netip.ParseAddr(p.Status.PodIP)
 			if err != nil {
 				continue
 			}
 			if err := netprobe.Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
-				return found(fault.DNSPod, fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err)))
+				selecting := policies.Selecting(p.Metadata.Labels)
+				says := fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err))
+				if len(selecting) > 0 {
+					return found(fault.DNSPolicy, says, "NetworkPolicies that select it: "+strings.Join(selecting, ", "))
+				}
+				return found(fault.DNSPod, says)
 			}
 		}
 		return nil

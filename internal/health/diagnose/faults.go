@@ -125,6 +125,9 @@ var faults = FaultTable{
 		"the host's resolv.conf points to a local name server, so CoreDNS forwards queries to itself: put your network's name servers into that file, then run `muster apply`"},
 	{fault.DNSPod, "DNS", "names resolve on some nodes and not on others",
 		"CoreDNS is running, but this host cannot reach its pod: correct any findings about traffic between nodes, and check `ip route`"},
+	{fault.DNSPolicy, "DNS", "no name resolves in pods after a NetworkPolicy was created in kube-system",
+		"add a NetworkPolicy for the pods with the label k8s-app=kube-dns that allows port 53, UDP and TCP, from every source, and their own connections. " +
+			"Hosts ask them too, so a selector of pods or namespaces is not enough"},
 	{fault.DNSService, "DNS", "no name resolves in pods, although CoreDNS runs",
 		"CoreDNS answers at its pod address but not at its ClusterIP, so check the service proxy: see `journalctl -u muster-proxier` on that host"},
 }

@@ -58,6 +58,12 @@ func hostRows() []row {
 		{fault: "dns-pod", find: func(w *world) *diagnose.Finding {
 			return w.dns(nowhere, `{"phase": "Running", "podIP": "127.1.2.3", "containerStatuses": [{"name": "coredns", "ready": true}]}`)
 		}},
+		{fault: "dns-policy", find: func(w *world) *diagnose.Finding {
+			w.API.Put("/apis/networking.k8s.io/v1/namespaces/kube-system/networkpolicies", `{"items": [
+				{"metadata": {"name": "other"}, "spec": {"podSelector": {"matchLabels": {"app": "other"}}}},
+				{"metadata": {"name": "default-deny"}, "spec": {"podSelector": {}}}]}`)
+			return w.dns(nowhere, `{"phase": "Running", "podIP": "127.1.2.3", "containerStatuses": [{"name": "coredns", "ready": true}]}`)
+		}, evidence: "select it: default-deny"},
 		{fault: "dns-service", find: func(w *world) *diagnose.Finding {
 			return w.dns(nowhere, `{"phase": "Running", "containerStatuses": [{"name": "coredns", "ready": true}]}`)
 		}},

@@ -62,6 +62,7 @@ const (
 	PodDNS            Code = "pod-dns"
 	DNSLoop           Code = "dns-loop"
 	DNSPod            Code = "dns-pod"
+	DNSPolicy         Code = "dns-policy"
 	DNSService        Code = "dns-service"
 	QuorumLost        Code = "quorum-lost"
 	QuorumDown        Code = "quorum-down"

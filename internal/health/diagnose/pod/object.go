@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -59,7 +58,7 @@ func NewObject(h *host.Host, as kube.Credentials) *Object {
 // Create starts the pod with an image that the node has, and returns its addresses or why it has none.
 // An error is one of the API.
 func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, error) {
-	policy, err := o.defaultPolicy(ctx)
+	policies, err := diagnose.SystemPolicies(kube.Reader(ctx, o.host.API, o.as))
 	if err != nil {
 		return diagnose.Pod{}, err
 	}
@@ -75,24 +74,10 @@ func (o *Object) Create(ctx context.Context, node, image string) (diagnose.Pod, 
 		return report, nil
 	}
 	report.Log = o.readLog(ctx)
-	if policy != "" {
-		return diagnose.Pod{Log: report.Log, Finding: diagnose.NotTried("the NetworkPolicy " + policy + " restricts all pods of kube-system")}, nil
+	if selecting := policies.Selecting(map[string]string{testLabel: "true"}); len(selecting) > 0 {
+		return diagnose.Pod{Log: report.Log, Finding: diagnose.NotTried("the NetworkPolicy " + selecting[0] + " of kube-system restricts it")}, nil
 	}
 	return report, nil
-}
-
-// defaultPolicy returns the name of a NetworkPolicy that selects every pod of the namespace.
-func (o *Object) defaultPolicy(ctx context.Context) (string, error) {
-	policies, err := kube.List[struct {
-		Metadata kube.Meta
-		Spec     struct{ PodSelector map[string]json.RawMessage }
-	}](kube.Reader(ctx, o.host.API, o.as), kube.In(kube.NetworkPolicies, kube.System))
-	for _, p := range policies {
-		if len(p.Spec.PodSelector) == 0 {
-			return p.Metadata.Name, nil
-		}
-	}
-	return "", err
 }
 
 // podState has the fields of a test pod that show how far it has started.
