@@ -187,7 +187,9 @@ func knownDamages() []damage {
 		}, "nodelocaldns has this address"),
 		on("w-2", damage{
 			name: "routes hidden", release: "ip route flush type blackhole", advice: "remove what hides",
-			inject: "ip route add blackhole $(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/24$/, 25, $1); print $1 }')",
+			// Both halves of the node's subnet, as its next pod may get any address.
+			inject: `net=$(ip route | awk '/^10.244.* via 10.77.0.21/ { sub(/0.24$/, "", $1); print $1 }') && ` +
+				"ip route add blackhole ${net}0/25 && ip route add blackhole ${net}128/25",
 		}, "has no route"),
 		on("cp-1", damage{name: "mark deleted", inject: "rm /etc/muster/cluster"}, "is missing or damaged"),
 		on("w-1", blocked("tcp", 10250), "port 10250"),

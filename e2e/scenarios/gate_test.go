@@ -21,6 +21,15 @@ metadata: {name: deny, namespace: kube-system}
 spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 `
 
+const allowDNS = `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: dns, namespace: kube-system}
+spec:
+  podSelector: {matchLabels: {k8s-app: kube-dns}}
+  ingress: [{ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]}]
+  egress: [{}]
+`
+
 func (c *campaign) restricted(t *testing.T) {
 	c.kubectl(t, "cordon", "w-1")
 	defer c.kubectl(t, "uncordon", "w-1")
@@ -31,6 +40,9 @@ func (c *campaign) restricted(t *testing.T) {
 	c.kubectl(t, "uncordon", "cp-1")
 	c.kubectl(t, "create", "-f", c.fileWith(t, denyAll))
 	defer c.kubectl(t, "-n", "kube-system", "delete", "networkpolicy", "deny")
+	c.exits(t, 1, "NetworkPolicies that select it: deny", "status")
+	c.kubectl(t, "create", "-f", c.fileWith(t, allowDNS))
+	defer c.kubectl(t, "-n", "kube-system", "delete", "networkpolicy", "dns")
 	c.exits(t, 0, "NetworkPolicy", "status")
 	c.kubectl(t, "-n", "kube-system", "create", "quota", "none", "--hard=pods=0,services=0")
 	defer c.kubectl(t, "-n", "kube-system", "delete", "quota", "none")
@@ -142,8 +154,12 @@ func (c *campaign) fullWitness(t *testing.T) {
 	defer c.kubectl(t, "delete", "deployment", "filler")
 	c.kubectl(t, "patch", "deployment", "filler", "-p", `{"spec": {"replicas": 1, "template": {"spec": {"nodeName": "w-2"}}}}`)
 	c.kubectl(t, "rollout", "status", "deployment/filler")
+	// With this priority the nodes stay full: a CoreDNS pod that w-2 rejects cannot take the place of these.
+	run := func(name, node string) {
+		c.kubectl(t, "run", name, "--image="+c.image, `--overrides={"spec": {"priorityClassName": "system-node-critical", "nodeName": "`+node+`"}}`)
+	}
 	for _, node := range []string{"cp-1", "w-1"} {
-		c.kubectl(t, "run", "filler-"+node, "--image="+c.image, `--overrides={"spec": {"nodeName": "`+node+`"}}`)
+		run("filler-"+node, node)
 		defer c.kubectl(t, "delete", "pod", "filler-"+node, "--now")
 	}
 	for _, node := range []string{"cp-1", "w-1"} {
@@ -152,7 +168,7 @@ func (c *campaign) fullWitness(t *testing.T) {
 	}
 	c.muster(t, "apply")
 	for _, node := range []string{"cp-1", "w-1"} {
-		c.kubectl(t, "run", "last-"+node, "--image="+c.image, `--overrides={"spec": {"nodeName": "`+node+`"}}`)
+		run("last-"+node, node)
 		defer c.kubectl(t, "delete", "pod", "last-"+node, "--now")
 		c.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "pod/last-"+node)
 	}
