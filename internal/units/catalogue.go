@@ -188,7 +188,7 @@ func Containerd() Service {
 	return Service{
 		Unit: templates.ContainerdService, Roles: nodes(),
 		Inputs: []string{templates.ContainerdConfigPath, program("containerd"), templates.InventoryDropInPath},
-		Leaves: []string{"/var/lib/containerd", "/run/containerd", "/opt/containerd", "/run/runc", "/run/nri", "/etc/cni"},
+		Leaves: []string{"/var/lib/containerd", "/run/containerd", "/opt/containerd", "/run/runc", "/run/nri", "/etc/cni", "/var/lib/cni"},
 		Kernel: Kernel{
 			Groups: []string{"system.slice/" + templates.ContainerdService},
 			Mounts: []string{"/run/containerd/", "/var/lib/containerd/*/", "/run/netns/cni-", "/var/run/netns/cni-"},
@@ -271,7 +271,7 @@ func Flanneld() Service {
 			templates.FlannelConf, templates.FlannelNetConfPath, program("flanneld"),
 			pkiFile(pki.Flannel("").CertFile()), pkiFile(pki.Kubernetes.CertFile()),
 		},
-		Leaves: []string{"/run/flannel", "/run/muster-cni", "/var/lib/cni"},
+		Leaves: []string{"/run/flannel", "/run/muster-cni"},
 		Kernel: Kernel{
 			Links:  []string{"flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6"},
 			Tables: []string{"ip flannel-ipv4", "ip6 flannel-ipv6"}, // of earlier versions

@@ -5,12 +5,14 @@ package units_test
 import (
 	"net/netip"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/templates"
 )
 
 // Hosts run what their roles need, each service once.
@@ -143,5 +145,13 @@ func TestServicesAreMonitored(t *testing.T) {
 		if isService && slices.Contains(others, name) == strings.Contains(string(exporter), `"`+name+`"`) {
 			t.Errorf("%s is not in exactly one of internal/bundle/modules/node-exporter/services.go and the list here", name)
 		}
+	}
+}
+
+// A pod on the host's network may create this directory before flanneld is installed, or without it.
+// If its owner came later, a reset would keep it as the host's own.
+func TestContainerdOwnsTheResultsOfCNI(t *testing.T) {
+	if leaves := units.Containerd().Leaves; !slices.Contains(leaves, path.Dir(templates.CNIResultsDir)) {
+		t.Errorf("no parent of %s in %v", templates.CNIResultsDir, leaves)
 	}
 }

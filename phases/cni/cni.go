@@ -7,7 +7,7 @@
 //
 // On hosts it owns flanneld.service, muster-reconciler.service,
 // /etc/muster/flannel.json, /etc/muster/reconciler.json,
-// its files in /opt/cni and /etc/cni/net.d, /var/lib/cni, /run/flannel, /run/muster-cni,
+// its files in /opt/cni and /etc/cni/net.d, /run/flannel, /run/muster-cni,
 // the links of flannel and cni0, and the nftables table muster-pods; with cni: underlay also
 // muster-addresses.service and /etc/muster/underlay.json.
 package cni

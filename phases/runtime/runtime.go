@@ -6,7 +6,7 @@
 //
 // On hosts it owns containerd.service, muster-shim.service, /run/muster-shim, muster-image-guard.service, /var/lib/muster-image-guard,
 // /etc/containerd, /var/lib/containerd, /run/containerd, /opt/containerd,
-// /run/runc, /run/nri, /etc/cni, /etc/crictl.yaml, links in /usr/local/bin, and /etc/sysctl.d/zz-muster.conf and
+// /run/runc, /run/nri, /etc/cni, /var/lib/cni, /etc/crictl.yaml, links in /usr/local/bin, and /etc/sysctl.d/zz-muster.conf and
 // /etc/modules-load.d/muster.conf with what they set, and 10-muster.conf in /etc/modprobe.d and /etc/systemd/system/system.slice.d.
 package runtime
 
