@@ -198,7 +198,7 @@ func (k kubeadmCluster) same(t *testing.T, u *user, token string) {
 }
 
 func (k kubeadmCluster) nothingOfKubeadm(t *testing.T, u *user) error {
-	left := u.kubectl(t, "get", "daemonsets,pods", "-A", "-l", "app notin (hello, client), k8s-app != kube-dns", "-o", "name")
+	left := u.kubectl(t, "get", "daemonsets,pods", "-A", "-l", "app notin (hello, client), k8s-app notin (kube-dns, kube-network-policies)", "-o", "name")
 	for _, m := range k.machines {
 		left += u.on(t, m, "ls /etc/kubernetes/manifests; for p in $(pgrep -x 'kubelet|containerd'); do readlink /proc/$p/exe; done | grep -v ^/opt/muster/ || true")
 	}

@@ -238,7 +238,7 @@ func (s integrations) removeAll(t *testing.T) {
 	s.beside(t, "muster.yaml", regexp.MustCompile(`(?m)^ *(charts|manifests|files|containerd|exposeMetrics): .*\n`).ReplaceAllString(s.file(t), ""))
 	s.exits(t, 0, "uninstalls metrics/metrics-server", "plan")
 	t.Log(s.muster(t, "apply"))
-	const want = "deployment.apps/hello deployment.apps/coredns"
+	const want = "deployment.apps/hello deployment.apps/coredns daemonset.apps/kube-network-policies"
 	if got := strings.Fields(s.kubectl(t, "get", "deployments,daemonsets", "-A", "-o", "name")); strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -122,7 +122,7 @@ func (s integrations) addManifest(t *testing.T) {
 	s.unchanged(t)
 	restore()
 	s.exits(t, 0, "deletes deployments/metrics-server -n kube-system", "plan")
-	s.muster(t, "apply")
+	s.muster(t, "apply", "--yes") // it returns to an earlier inventory
 }
 
 // addChart interrupts the first attempt, and ends with a change of the values.
@@ -150,5 +150,5 @@ func (s integrations) addChart(t *testing.T) {
 	s.muster(t, "apply")
 	contains(t, s.kubectl(t, "get", "services", "-n", "metrics", "-l", "from=values"), "metrics-server")
 	restore()
-	s.muster(t, "apply")
+	s.muster(t, "apply", "--yes")
 }

@@ -86,7 +86,7 @@ func (u *user) losePower(t *testing.T) {
 	}
 	u.muster(t, "maintenance", "w-2", "on", "--dead")
 	eventually(t, time.Minute, "its pods are deleted", func() error {
-		if left := u.kubectl(t, "get", "pods", "-A", "--field-selector=spec.nodeName=w-2", "-o", "name"); left != "" {
+		if left := u.kubectl(t, "get", "pods", "-A", "--field-selector=spec.nodeName=w-2", "-l", "k8s-app!=kube-network-policies", "-o", "name"); left != "" {
 			return errors.New(left)
 		}
 		return nil
