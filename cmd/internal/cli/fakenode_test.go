@@ -136,6 +136,9 @@ func (n *fakeNode) exec(c sshtest.Call) int {
 		return n.replicas(c)
 	case strings.HasPrefix(c.Line, "/opt/muster/bin/muster-etcd "):
 		return n.etcd(c)
+	case strings.HasPrefix(c.Line, "/opt/muster/bin/kubectl ") && strings.Contains(c.Line, "/pods?"):
+		fmt.Fprint(c.Stdout, `{"items": []}`)
+		return 0
 	case strings.HasPrefix(c.Line, "/opt/muster/bin/kubectl "):
 		n.mu.Lock()
 		defer n.mu.Unlock()
