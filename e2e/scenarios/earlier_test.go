@@ -86,7 +86,8 @@ func (u *user) earlier(t *testing.T, commit string) *user {
 	t.Helper()
 	bundle := "MUSTER_BUNDLE=" + t.TempDir()
 	old := *u
-	old.dir, old.env = programs(t, sourceOf(t, commit), bundle), append(u.env, bundle)
+	old.source = sourceOf(t, commit)
+	old.dir, old.env = programs(t, old.source, bundle), append(u.env, bundle)
 	return &old
 }
 

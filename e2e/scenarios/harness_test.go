@@ -30,6 +30,7 @@ type user struct {
 	lab       *lab.Lab // nil with the machines of -inventory
 	hosts     hosts
 	dir       string // with both programs
+	source    string // the working directory of an earlier muster, which builds from the tree that it is run in
 	inventory string // a copy that tests may change
 	config    string // kubeconfig
 	env       []string
@@ -169,7 +170,7 @@ func (u *user) runUntil(t *testing.T, text string, event func(*os.Process), prog
 func (u *user) runIn(ctx context.Context, t *testing.T, text string, event func(*os.Process), program string, args ...string) result {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, filepath.Join(u.dir, program), args...)
-	cmd.Env = u.env
+	cmd.Dir, cmd.Env = u.source, u.env
 	var stdout bytes.Buffer
 	stderr := watcher{want: text, hit: func() { event(cmd.Process) }}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
