@@ -33,7 +33,7 @@ func continueRelease(t *testing.T, commit string) {
 	s.kubectl(t, "create", "secret", "generic", "password", "--from-literal=text=secret")
 	old.muster(t, "backup", "create", "--to", s.dir)
 	before := s.sampleContainers(t)
-	s.undoesChangeOf(t, old)
+	s.undoesChangeOf(t, old, "10")
 	s.follow(t, "../install.md", "Updating muster", func(r *runbook) {
 		r.do("muster plan")
 		r.do("muster apply --yes")
@@ -45,7 +45,7 @@ func continueRelease(t *testing.T, commit string) {
 		t.Errorf("containers were restarted:\n%s", diff)
 	}
 	s.unchanged(t)
-	s.undoesChangeOf(t, s.user)
+	s.undoesChangeOf(t, s.user, "20")
 	s.answers(t)
 	s.kubectl(t, "delete", "secret", "password")
 	t.Log(s.muster(t, "restore", s.backupFile(t), "--yes", "--bundle", strings.TrimPrefix(old.env[len(old.env)-1], "MUSTER_BUNDLE=")))
@@ -71,9 +71,9 @@ func (s servers) sampleContainers(t *testing.T) string {
 	return running.String()
 }
 
-func (u *user) undoesChangeOf(t *testing.T, other *user) {
+func (u *user) undoesChangeOf(t *testing.T, other *user, swappiness string) {
 	t.Helper()
-	other.muster(t, "apply", "-f", u.fileWith(t, u.file(t)+"sysctl: {vm.swappiness: 10}\n"))
+	other.muster(t, "apply", "-f", u.fileWith(t, u.file(t)+"sysctl: {vm.swappiness: "+swappiness+"}\n"))
 	u.muster(t, "plan") // which replaces the muster-node of another release
 	t.Log(u.muster(t, "undo", "--yes"))
 	if got := u.on(t, "w-1", "cat /proc/sys/vm/swappiness"); got != "60" {
