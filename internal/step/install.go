@@ -149,7 +149,7 @@ var _ = Declare[Image]("image", Stays)
 const (
 	// Ctr is containerd's client on a host.
 	Ctr = "/opt/muster/bin/ctr"
-	// ImagesDir has the archives of the images that muster has sent to a host.
+	// ImagesDir has a stamp for each image that muster has imported.
 	ImagesDir = "/var/lib/muster/images"
 	// ContainerdDir is where containerd keeps images.
 	ContainerdDir = "/var/lib/containerd"
