@@ -46,10 +46,12 @@ var knownProtections = []protection{
 }
 
 // allConfined returns a command that succeeds if all containers have a label. Workers have some.
-// containerd gives the sandbox of a pod no profile of AppArmor.
+// containerd gives the sandbox of a pod no profile of AppArmor. The controller of policies asks for SELinux's type spc_t.
 func allConfined(label string) string {
 	return `pids=$(/opt/muster/bin/ctr -n k8s.io tasks list | awk '$3 == "RUNNING" {print $2}') && { test -n "$pids" || grep -q ^cp- /etc/hostname; } &&
-		for pid in $pids; do grep -qx pause /proc/$pid/comm || grep -aF '` + label + `' /proc/$pid/attr/current || { cat /proc/$pid/attr/current >&2; exit 1; }; done`
+		for pid in $pids; do grep -qx pause /proc/$pid/comm || grep -aF '` + label + `' /proc/$pid/attr/current ||
+			{ grep -qx kube-network-po /proc/$pid/comm && grep -aF :spc_t: /proc/$pid/attr/current; } ||
+			{ cat /proc/$pid/attr/current >&2; exit 1; }; done`
 }
 
 func (p protection) read(t *testing.T, u *user, machine string) string {
