@@ -31,6 +31,7 @@ type RegistryHosts struct {
 type RegistryHost struct {
 	URL      string      // as inventory.Registries.Mirrors
 	CA       string      `json:",omitempty"` // file on the host; empty: the CAs of the host
+	Client   string      `json:",omitempty"` // file on the host with a client certificate and its key; may be empty
 	User     string      `json:",omitempty"` // empty: without a login
 	Password secret.Text `json:",omitempty"`
 	// DialTimeout is how long containerd waits for each connection before it tries the next host; 0: 30 s.

@@ -14,7 +14,7 @@ spec:
     requests:
       storage: {{.Option "size"}}
 ---
-# Clients with a certificate of this CA may change images if they have one of the groups below.
+# Clients need a certificate of this CA, and one of the groups below to change images.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -66,6 +66,22 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: muster:registry
+subjects:
+- kind: ServiceAccount
+  namespace: kube-system
+  name: registry
+---
+# The registry asks whether a client's certificate is revoked.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: muster:registry
+  labels:
+    k8s-app: registry
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: system:auth-delegator
 subjects:
 - kind: ServiceAccount
   namespace: kube-system

@@ -10,6 +10,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -122,6 +123,20 @@ func (u *user) pushAsPipeline(t *testing.T, node, archive, as string) {
 	tag, err := name.NewTag(config.ServerName + "/" + as)
 	must(t, err)
 	must(t, remote.Write(tag, image, remote.WithTransport(transport)))
+
+	anonymous := transport.Clone()
+	anonymous.TLSClientConfig.GetClientCertificate = nil
+	anonymous.TLSClientConfig.Certificates = nil
+	defer anonymous.CloseIdleConnections()
+	_, err = remote.Get(tag, remote.WithTransport(anonymous))
+	contains(t, fmt.Sprint(err), "needs a client certificate")
+	u.muster(t, "certs", "revoke", "ci", "--yes")
+	eventually(t, 2*time.Minute, "the refusal of a revoked publisher", func() error {
+		if _, err := remote.Get(tag, remote.WithTransport(transport)); !strings.Contains(fmt.Sprint(err), "is revoked") {
+			return fmt.Errorf("the registry has returned %q", fmt.Sprint(err))
+		}
+		return nil
+	})
 }
 
 // scaleRegistry returns when the registry has the number of pods.

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
@@ -139,5 +140,5 @@ func clusterRegistry(c phases.Cluster) (templates.RegistryHost, error) {
 		return templates.RegistryHost{}, err
 	}
 	server := url.URL{Scheme: "https", Host: netip.AddrPortFrom(ips[0], 443).String()}
-	return templates.RegistryHost{URL: server.String(), CA: phases.PKI(pki.Kubernetes.CertFile())}, nil
+	return templates.RegistryHost{URL: server.String(), CA: phases.PKI(pki.Kubernetes.CertFile()), Client: step.KubeletClientCert}, nil
 }

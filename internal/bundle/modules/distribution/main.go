@@ -4,8 +4,8 @@
 // github.com/distribution/distribution, on a directory. That project's own program differs:
 //
 //   - It reads its certificate only when it starts, and would serve an expired one after a renewal.
-//   - Whoever may pull may push. Here every client may pull, and only those with a certificate of the
-//     cluster's CA that has one of certain groups may change images.
+//   - Whoever may pull may push. Here a client needs a certificate of the cluster's CA to pull, and
+//     one of certain groups to change images.
 //   - It has to be stopped while unused layers are deleted. This one deletes them when no client has
 //     changed an image for an hour.
 //   - It is the mirror of one registry at most. This one is a mirror of all, with the images that were pushed.
@@ -45,7 +45,7 @@ func main() {
 	var c certificates
 	flag.StringVar(&c.cert, "cert", "/tls/tls.crt", "certificate")
 	flag.StringVar(&c.key, "key", "/tls/tls.key", "its key")
-	flag.StringVar(&c.clientCA, "client-ca", "/config/ca.crt", "CAs of clients that may change images")
+	flag.StringVar(&c.clientCA, "client-ca", "/config/ca.crt", "CAs of the clients")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	names := record{

@@ -16,7 +16,7 @@ func TestMirror(t *testing.T) {
 	s, a, address := run(t)
 	get := func(path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
-		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		s.pull(w, httptest.NewRequest(http.MethodGet, path, nil))
 		return w
 	}
 	for _, test := range []struct{ pushed, registry, path string }{

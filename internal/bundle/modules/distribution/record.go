@@ -53,7 +53,7 @@ func (r record) remove(ctx context.Context, names ...string) (bool, error) {
 func (r record) change(ctx context.Context, edit func(names []string) []string) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	text, err := r.call(ctx, http.MethodGet, nil)
+	text, err := r.call(ctx, http.MethodGet, recordPath, nil)
 	if err != nil {
 		return false, err
 	}
@@ -72,12 +72,12 @@ func (r record) change(ctx context.Context, edit func(names []string) []string) 
 	if err != nil {
 		return false, err
 	}
-	_, err = r.call(ctx, http.MethodPatch, patch)
+	_, err = r.call(ctx, http.MethodPatch, recordPath, patch)
 	return err == nil, err
 }
 
 // call sends one request. It reads the token and the CA each time, because the kubelet replaces them.
-func (r record) call(ctx context.Context, method string, body []byte) ([]byte, error) {
+func (r record) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	token, err := os.ReadFile(filepath.Join(r.account, "token"))
 	if err != nil {
 		return nil, err
@@ -88,21 +88,24 @@ func (r record) call(ctx context.Context, method string, body []byte) ([]byte, e
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca) // without a certificate, the handshake fails
-	request, err := http.NewRequestWithContext(ctx, method, r.server+recordPath, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, r.server+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Authorization", "Bearer "+string(token))
-	request.Header.Set("Content-Type", "application/merge-patch+json")
+	request.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	transport := http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w", method, recordPath, err)
+		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s %s: %s: %.500s", method, recordPath, response.Status, text)
+	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusCreated {
+		return nil, fmt.Errorf("%s %s: %s: %.500s", method, path, response.Status, text)
 	}
 	return text, err
 }

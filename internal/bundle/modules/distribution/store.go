@@ -4,12 +4,10 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,7 +20,7 @@ import (
 // reserve is the free space in bytes below which uploads are refused: deletions need some, too.
 const reserve = 64 << 20
 
-// store has the images. All clients may read them, and publishers may change them.
+// store has the images. Clients with a certificate of the cluster may read them, and publishers may change them.
 type store struct {
 	images     http.Handler
 	publishers []string // groups
@@ -36,13 +34,18 @@ type store struct {
 }
 
 func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if reads && r.URL.Path == "/v2/" { // for probes
 		s.pull(w, r)
 		return
 	}
-	who, may := publisher(r.TLS, s.publishers)
-	if !may {
-		refuse(w, http.StatusForbidden, "DENIED", fmt.Sprintf("only clients with a certificate of a group among %s may change images", strings.Join(s.publishers, ", ")))
+	who, err := s.admit(r.Context(), r.TLS, reads)
+	if err != nil {
+		refuse(w, http.StatusForbidden, "DENIED", err.Error())
+		return
+	}
+	if reads {
+		s.pull(w, r)
 		return
 	}
 	if free, err := s.free(); r.Method != http.MethodDelete && err == nil && free < reserve {
@@ -56,15 +59,6 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		slog.Info("change", "method", r.Method, "path", r.URL.Path, "user", who)
 	}
 	s.change(w, r)
-}
-
-// publisher returns the name of a client, and whether it may change images.
-func publisher(c *tls.ConnectionState, groups []string) (name string, may bool) {
-	if c == nil || len(c.VerifiedChains) == 0 {
-		return "", false
-	}
-	subject := c.PeerCertificates[0].Subject
-	return subject.CommonName, slices.ContainsFunc(subject.Organization, func(g string) bool { return slices.Contains(groups, g) })
 }
 
 // refuse answers with an error as the OCI distribution specification has it.

@@ -123,16 +123,22 @@ func image(t *testing.T) v1.Image {
 func TestOnlyPublishersChangeImages(t *testing.T) {
 	_, a, address := run(t)
 	web, one := tag(t, address+"/shop/web:1"), image(t)
-	for name, client := range map[string]remote.Option{"no certificate": a.client(t), "another group": a.client(t, "people")} {
-		if err := remote.Write(web, one, client); err == nil || !strings.Contains(err.Error(), "only clients with a certificate of a group among publishers") {
-			t.Errorf("%s: %v", name, err)
+	for want, client := range map[string]remote.Option{
+		"403 Forbidden":               a.client(t),
+		"of a group among publishers": a.client(t, "people"),
+		"status code 403":             a.client(t, "publishers", revoked),
+	} {
+		if err := remote.Write(web, one, client); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 	if err := remote.Write(web, one, a.client(t, "people", "publishers")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := remote.Get(web, a.client(t)); err != nil {
-		t.Errorf("a client without a certificate cannot pull: %v", err)
+	for groups, may := range map[string]bool{"": false, "people": true, "system:nodes": true, revoked: false} {
+		if _, err := remote.Get(web, a.client(t, strings.Fields(groups)...)); (err == nil) != may {
+			t.Errorf("pull with the groups %q: %v", groups, err)
+		}
 	}
 	if err := remote.Delete(web, a.client(t)); err == nil {
 		t.Error("a client without a certificate can delete an image")

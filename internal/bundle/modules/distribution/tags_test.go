@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +24,12 @@ type api struct {
 
 	mu     sync.Mutex
 	object configMap
+	// noRecord makes requests for the record fail.
+	noRecord bool
 }
+
+// revoked is a group whose certificates the API refuses.
+const revoked = "revoked"
 
 func newAPI(t *testing.T) *api {
 	a := &api{}
@@ -42,8 +48,12 @@ func newAPI(t *testing.T) *api {
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	var asked review
 	switch {
-	case r.URL.Path != recordPath || r.Header.Get("Authorization") != "Bearer secret":
+	case r.URL.Path == reviewPath && json.NewDecoder(r.Body).Decode(&asked) == nil:
+		asked.Status.Allowed = !slices.Contains(asked.Spec.Groups, revoked)
+		_ = json.NewEncoder(w).Encode(asked)
+	case a.noRecord || r.URL.Path != recordPath || r.Header.Get("Authorization") != "Bearer secret":
 		w.WriteHeader(http.StatusForbidden)
 	case r.Method == http.MethodPatch && json.NewDecoder(r.Body).Decode(&a.object) != nil:
 		w.WriteHeader(http.StatusBadRequest)
@@ -104,7 +114,9 @@ func TestNoChangeWithoutRecord(t *testing.T) {
 	first := tag(t, address+"/shop/web:1")
 	second := tag(t, address+"/shop/web:2")
 	must(t, remote.Write(first, image(t), client))
-	api.Close()
+	api.mu.Lock()
+	api.noRecord = true
+	api.mu.Unlock()
 	if err := remote.Write(second, image(t), client, once); err == nil || !strings.Contains(err.Error(), "its name cannot be recorded") {
 		t.Errorf("push: %v", err)
 	}
@@ -114,7 +126,8 @@ func TestNoChangeWithoutRecord(t *testing.T) {
 	if remote.Delete(first, client, once) == nil {
 		t.Error("a deletion succeeds, and its name stays in the record")
 	}
-	must(t, pulled(first, client))
+	api.Close()
+	must(t, pulled(first, a.client(t, "system:nodes")))
 }
 
 func TestRecordAll(t *testing.T) {
