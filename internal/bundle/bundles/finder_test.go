@@ -3,6 +3,8 @@
 package bundles
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -84,4 +86,20 @@ func versionOf(t *testing.T, b *bundle.Bundle, name string) string {
 		t.Fatal(err)
 	}
 	return a.Version
+}
+
+func TestBundleOfAnotherUserInASharedDirectory(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Chdir(t.TempDir())
+	name := bundle.PackedName("1.37.3", "amd64")
+	if err := errors.Join(os.WriteFile(name, nil, 0o600), os.Chmod(".", 0o777)); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(name, 54321, -1); err != nil {
+		t.Skip("only root can create a file of another user")
+	}
+	if _, err := OpenStored("1.37.3"); !Missing(err) || !strings.Contains(err.Error(), "belongs to another user") {
+		t.Error(err)
+	}
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"syscall"
 
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/bundle/download"
@@ -57,7 +59,7 @@ func places(kubernetes string) (paths []string) {
 	addFiles(".")
 	paths = slices.DeleteFunc(paths, func(path string) bool {
 		info, err := os.Stat(path) // the working directory may be unreadable
-		return err != nil || !info.Mode().IsRegular()
+		return err != nil || !info.Mode().IsRegular() || filepath.Dir(path) == "." && planted(info)
 	})
 	built, err := bundle.CacheDir()
 	if err != nil {
@@ -78,6 +80,15 @@ func places(kubernetes string) (paths []string) {
 	return paths
 }
 
+// planted reports whether a file of the working directory is there because all users may write to that, as to /tmp.
+// The programs of a bundle run as root on all hosts.
+func planted(file fs.FileInfo) bool {
+	dir, err := os.Stat(".")
+	owner := int(file.Sys().(*syscall.Stat_t).Uid)
+	trusted := owner == 0 || owner == os.Getuid() || strconv.Itoa(owner) == os.Getenv("SUDO_UID")
+	return !trusted && (err != nil || dir.Mode()&0o002 != 0)
+}
+
 // releaseDir returns the directory beside bundle.CacheDir in which a version of muster stores the bundles that it gets.
 func releaseDir(built, release string) string { return filepath.Join(built, "..", "releases", release) }
 
@@ -93,6 +104,9 @@ func (e *noBundleError) Error() string {
 	near := kubernetes.Nearest(e.version).Version
 	where := fmt.Sprintf("there is no bundle for Kubernetes %s, which has everything that muster installs: neither the file %s beside muster or in this directory, nor %s",
 		e.version, bundle.PackedName(e.version, "amd64"), e.dir)
+	if file, err := os.Stat(bundle.PackedName(e.version, "amd64")); err == nil && planted(file) {
+		return file.Name() + " belongs to another user, and all users may write to this directory: if you trust the file, name it with --bundle"
+	}
 	if near != e.version {
 		return fmt.Sprintf("%s; `muster bundle patch kubernetes=%s` creates it from official release files, or use %s", where, e.version, near)
 	}
