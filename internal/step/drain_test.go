@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,26 @@ func TestDrainKeepsOneServing(t *testing.T) {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
+}
+
+// Two nodes are drained at the same time, and have the last two pods.
+func TestDrainsKeepOneServing(t *testing.T) {
+	const ready = "status.conditions: [{type: Ready, status: 'True'}]"
+	for range 20 {
+		bubble(t, func(t *testing.T, w world) {
+			addPod(w, "shop/cart-1", ready)
+			addPod(w, "shop/cart-2", ready, "spec.nodeName: w-2")
+			var all sync.WaitGroup
+			for _, node := range []string{"w-1", "w-2"} {
+				all.Go(func() { must(w, apistep.Drain{As: admin, Node: node, Timeout: time.Hour}.Do(t.Context(), w.Host)) })
+			}
+			synctest.Wait()
+			if w.API.Evictions != 1 {
+				t.Errorf("%d pods were evicted before another one is ready", w.API.Evictions)
+			}
+			all.Wait()
+		})
+	}
 }
 
 // The successors of the other pods may have no other source for their images.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -176,9 +177,15 @@ func (r drainer) round(ctx context.Context) (waitsFor string, err error) {
 	if why != "" {
 		return why, nil
 	}
+	evicting.Lock()
+	defer evicting.Unlock()
 	r.evict(ctx, r.spare(ctx, r.turn(left)))
 	return r.obstacle(left)
 }
+
+// evicting is held from the choice of pods to their eviction. The drains of a run share one process, and two of them
+// would otherwise each evict one of the last two pods of a workload.
+var evicting sync.Mutex
 
 // passing reports whether an error may be temporary, as when an API server restarts or is
 // overloaded.
