@@ -25,6 +25,19 @@ type Cluster struct {
 	Warn func(text string)
 }
 
+// hosts runs short commands through muster-node where that is connected, which saves an SSH session for each. A unit's
+// start gets a session: it may take longer than a query may, and must not be repeated.
+func (c *Cluster) hosts() query.Runner { return quick{c.Pool} }
+
+type quick struct{ pool *hostconn.Pool }
+
+func (q quick) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if argv[0] == "systemctl" && argv[1] == "start" {
+		return q.pool.Run(ctx, host, argv...)
+	}
+	return q.pool.Query(ctx, host, argv...)
+}
+
 // List returns what the control planes and the hosts with replicas have, the newest first, and one sentence for
 // each file that was left out. The error joins those of the control planes that did not answer.
 func (c *Cluster) List(ctx context.Context) (all []Backup, unreadable []string, err error) {
@@ -35,7 +48,7 @@ func (c *Cluster) List(ctx context.Context) (all []Backup, unreadable []string, 
 func (c *Cluster) ListOn(ctx context.Context, servers []string) (all []Backup, unreadable []string, err error) {
 	replicas := make(chan []query.Replicas, 1)
 	go func() {
-		replicas <- query.AllReplicas(ctx, query.Shell(c.Pool), inventory.Names(c.Inventory.ReplicaHosts()))
+		replicas <- query.AllReplicas(ctx, c.hosts(), inventory.Names(c.Inventory.ReplicaHosts()))
 	}()
 	all, unreadable, err = c.Own(ctx, servers)
 	return query.WithReplicas(all, c.Inventory.Cluster, <-replicas), unreadable, err
@@ -43,7 +56,7 @@ func (c *Cluster) ListOn(ctx context.Context, servers []string) (all []Backup, u
 
 // Own is List for what some control planes have created and still have.
 func (c *Cluster) Own(ctx context.Context, hosts []string) (all []Backup, unreadable []string, err error) {
-	found, errs := query.AllSnapshots(ctx, c.Pool, hosts)
+	found, errs := query.AllSnapshots(ctx, c.hosts(), hosts)
 	for i, host := range hosts {
 		for _, b := range found[i].Backups {
 			if b.Cluster != "" && b.Cluster != c.Inventory.Cluster {

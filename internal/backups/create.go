@@ -34,10 +34,10 @@ func (c *Cluster) CreateOnFirst(ctx context.Context, servers []string) (Backup, 
 	for _, host := range servers {
 		_, err := c.Pool.Link(ctx, host)
 		if err == nil {
-			if err := query.CheckMark(ctx, c.Pool, c.Inventory, host); errtree.Has[*query.ForeignError](err) { // a new backup displaces another
+			if err := query.CheckMark(ctx, c.hosts(), c.Inventory, host); errtree.Has[*query.ForeignError](err) { // a new backup displaces another
 				return Backup{}, err
 			}
-			return CreateOn(ctx, c.Pool, host)
+			return CreateOn(ctx, c.hosts(), host)
 		}
 		errs = append(errs, &hostconn.HostError{Host: host, Err: err})
 	}
@@ -92,7 +92,7 @@ func (c *Cluster) replicate(ctx context.Context, b Backup) []string {
 	found := make([]query.Replicas, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
-		all.Go(func() { found[i] = fetchReplica(ctx, query.Shell(c.Pool), host, b) })
+		all.Go(func() { found[i] = fetchReplica(ctx, c.hosts(), host, b) })
 	}
 	all.Wait()
 	var have []string
