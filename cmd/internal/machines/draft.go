@@ -21,7 +21,7 @@ func Draft(cluster string, all []Machine) *draft.Draft {
 		"installs the cluster. After a change of this file, `muster apply` changes the cluster."}
 	names, addresses := namesOf(all), addressesOf(all)
 	for i, m := range all {
-		h := draft.Host{Name: names[i], Roles: roles(i, len(all)), Comment: m.String(), SSH: draft.SSH{User: m.Login.User, Port: m.Login.Port}}
+		h := draft.Host{Name: names[i], Roles: roles(i, len(all)), Comment: m.String(), SSH: draft.SSH{User: m.Login.User, Port: m.Login.Port, HostKey: m.Login.HostKey}}
 		if addresses[i].IsValid() {
 			h.Address = draft.Addresses{addresses[i].String()}
 		}

@@ -36,6 +36,8 @@ type Login struct {
 	User string // empty: as OpenSSH decides
 	Host string
 	Port int // 0: as OpenSSH decides
+	// HostKey is the one that the operator has confirmed, so that the file works on other computers too.
+	HostKey string
 }
 
 // Runner runs a command on a machine.

@@ -47,6 +47,7 @@ type SSH struct {
 	Key     string `yaml:"key,omitempty"`
 	Bastion string `yaml:"bastion,omitempty"` // user@host:port
 
+	HostKey    string `yaml:"hostKey,omitempty"`
 	KnownHosts string `yaml:"knownHosts,omitempty"`
 	Local      bool   `yaml:"local,omitempty"`
 	MachineID  string `yaml:"machineID,omitempty"`

@@ -124,7 +124,7 @@ func lookAt(ctx context.Context, s console.Streams, hosts []inventory.Host, name
 			return &cluster.HostError{Host: h.Name, Err: err}
 		}
 		defer c.Close()
-		m, err := machines.Read(ctx, machines.Login{User: h.SSH.User, Host: h.SSH.Host, Port: h.SSH.Port}, c)
+		m, err := machines.Read(ctx, machines.Login{User: h.SSH.User, Host: h.SSH.Host, Port: h.SSH.Port, HostKey: c.HostKey()}, c)
 		if err != nil {
 			return &cluster.HostError{Host: h.Name, Err: err}
 		}
