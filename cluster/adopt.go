@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -82,7 +83,7 @@ func (Adopt) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 		})
 	}
 	var err error
-	if s.Impact.Workloads, err = upgrade.ReadWorkloads(read); err == nil {
+	if s.Impact.Workloads, err = workload.ReadRunning(read); err == nil {
 		s.Kubeadm, err = adopt.Read(read)
 	}
 	if err != nil {
@@ -120,7 +121,8 @@ func (Adopt) unsettled(c *Cluster, s State) []string {
 			return f.Kubeadm.Unsettled
 		}
 	}
-	return s.Impact.Workloads.Unsettled()
+	now, wanted := s.Impact.Workloads.Levels(), s.Impact.Workloads.Wanted()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(wanted)), func(name string) bool { return now[name].Ready >= wanted[name].Ready })
 }
 
 // findings returns what is in the way of the adoption, or lost or interrupted by it.
@@ -155,7 +157,7 @@ func (g Adopt) plan(c *Cluster, s State) (plan.Plan, error) {
 	if s.Kubeadm == nil && s.refuseDuringAdoption() == nil {
 		return plan.Plan{}, errors.New("no control plane of the inventory is one of kubeadm's: to add hosts to a cluster that muster manages, use `muster join`")
 	}
-	return adopt.Adoption{Drained: g.drained(c, s), Drain: g.Drain, Unsettled: g.unsettled(c, s)}.Plan(g.phases(c, s))
+	return adopt.Adoption{Drained: g.drained(c, s), Drain: g.Drain, Wanted: s.Impact.Workloads.Wanted(), Unsettled: g.unsettled(c, s)}.Plan(g.phases(c, s))
 }
 
 // announce returns paragraphs about what the adoption does and interrupts.

@@ -36,6 +36,9 @@ type Applied struct {
 	Deletes []string `json:"deletes,omitempty"`
 	// Problem is why the comparison is incomplete.
 	Problem string `json:"problem,omitempty"`
+
+	keys     []string // in which the two differ
+	archives []string // of images, that the other one has
 }
 
 // TakesAway returns Removes and Deletes. a may be nil.
@@ -107,6 +110,9 @@ func (c *Cluster) applied(ctx context.Context, s State) *Applied {
 	}
 	if err == nil {
 		a.Removes, a.Deletes = s.removed(former, c.Inventory), fewerBackups(former.Backup, c.Inventory.Backup)
+		if present, err := inventory.ParseStored(c.source()); err == nil { // with paths as in former
+			a.keys, a.archives = changedKeys(former, present), former.Settings.Images
+		}
 	}
 	a.Outdated = own.outdated(runs) && (err != nil || own.files != stored.files || !c.followsCluster(s, former))
 	if err := errors.Join(err, unrecorded); err != nil {

@@ -33,9 +33,12 @@ func (c *Cluster) changeQuestion(r Result, g change) *Question {
 			reasons = append(reasons, policies)
 		}
 	}
+	outages := lasting(whileAway, r.Before.outagesInTurn(drainedBy(r.Plan)))
 	switch {
 	case len(reasons) > 0:
-		return &Question{Text: strings.Join(reasons, "\n"), Losses: r.Plan.Losses}
+		return &Question{Text: strings.TrimSpace(strings.Join(append(reasons, outages), "\n")), Losses: r.Plan.Losses}
+	case !reviewed && outages != "":
+		return &Question{Text: outages, Losses: r.Plan.Losses, Optional: true}
 	case !reviewed && len(r.Before.Applied.TakesAway()) > 0:
 		return &Question{Text: "This applies " + c.File + ".", Losses: r.Plan.Losses, Optional: true}
 	}

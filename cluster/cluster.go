@@ -47,6 +47,10 @@ type Cluster struct {
 	operator operatorKeys
 	// sealed keeps plans from decrypting the user's files, and from reading archives of images.
 	sealed bool
+	// changedKeys are those of the inventory that a workflow applies.
+	changedKeys []string
+	// membersRead is when the members of pools were last requested.
+	membersRead time.Time
 	// retired is why nothing can be installed: there is no bundle of the version any more. It is usually nil.
 	retired           error
 	unlock, stopWatch func() // may be nil

@@ -8,25 +8,25 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step/apistep"
-	"github.com/muster-project/muster/internal/step/eviction"
 	"github.com/muster-project/muster/plan"
 )
 
-// withEvicted adds the pods that a drain takes from some hosts. An error is a warning, as the drain checks them again.
+// withEvicted adds the workloads, and the pods that a drain takes from some hosts. An error is a warning, as the drain checks them again.
 func (c *Cluster) withEvicted(ctx context.Context, s State, hosts []string) State {
 	if s.Nodes == nil {
 		return s
 	}
-	s.evicted = map[string][]eviction.Pod{}
-	for _, name := range hosts {
-		pods, err := eviction.ListPods(c.reader(ctx, s), kube.PodsOn(name))
-		if err != nil {
-			c.warn("list the pods of " + name + ": " + err.Error())
-			return s
+	s, err := c.assessDrains(ctx, s)
+	if err != nil {
+		c.warn("it is not known which workloads the drain interrupts: " + err.Error())
+	}
+	s.evicted = map[string][]workload.Pod{}
+	for _, p := range s.Impact.Workloads.Pods {
+		if p.Leaves() && slices.Contains(hosts, p.Spec.NodeName) {
+			s.evicted[p.Spec.NodeName] = append(s.evicted[p.Spec.NodeName], p)
 		}
-		s.evicted[name] = slices.DeleteFunc(pods, func(p eviction.Pod) bool { return !p.Leaves() })
 	}
 	return s
 }

@@ -47,7 +47,7 @@ type comparison struct {
 
 // differences is health.Sources.Differences. It only adds explanations, so what cannot be compared is left out.
 func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
-	if c.retired != nil || c.Artifacts == nil || c.Options.Need != NeedAll {
+	if c.retired != nil || !c.canPlan() {
 		return c.explain(ctx, hosts, comparison{})
 	}
 	quiet := c.leavingOut(anyFailure)
@@ -122,7 +122,7 @@ func (s State) lostKeysFinding(inv inventory.Inventory) (host string, found *dia
 
 // objects is health.Sources.Objects.
 func (c *Cluster) objects(known map[string]facts.Facts) []string {
-	if c.Artifacts == nil || c.Options.Need != NeedAll {
+	if !c.canPlan() {
 		return nil
 	}
 	whole := phases.Cluster{Inventory: c.Inventory.Indexed(), Artifacts: c.Artifacts, Facts: known}
@@ -168,4 +168,10 @@ func (s State) withLostQuorum(err error) error {
 		return errors.Join(errors.New(f.Says+": "+f.Remedy), err)
 	}
 	return err
+}
+
+// canPlan reports whether the cluster was opened with the programs of its inventory. One that only needs muster-node may have them too.
+func (c *Cluster) canPlan() bool {
+	b := c.Pool.Bundle
+	return c.Artifacts != nil && (c.Options.Need == NeedAll || b != nil && b.Kubernetes() == c.Inventory.Kubernetes)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/plan"
@@ -69,6 +70,10 @@ func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 		Probe: func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error) {
 			return health.Probe(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, hosts, peer)
 		},
+		API: func(ctx context.Context) kube.Get {
+			return query.FromAny(ctx, c.Inventory, c.Inventory.ControlPlanes(), c.Pool)
+		},
+		Keys:   c.changedKeys,
 		Report: func(text string) { c.emit(EventGate, text) },
 	}
 	if config.Keep != "" {

@@ -23,6 +23,7 @@ import (
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/sample"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -236,7 +237,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := c.admitted(s, hosts); err != nil {
 		return p, err
 	}
-	if findings := append(before.Findings(c.Inventory, hosts, g.Ignore), impact...); preflight.Errors(findings) > 0 {
+	if findings := slices.Concat(before.Findings(c.Inventory, hosts, g.Ignore), impact, upgrade.Accept(s.crowded, g.Ignore...)); preflight.Errors(findings) > 0 {
 		return p, &UnfitError{findings}
 	}
 	return p, g.keepsBackups(s.Applied)

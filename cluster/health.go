@@ -29,27 +29,56 @@ type (
 )
 
 // Status returns the health of the cluster. It tests all hosts at the same time, and deletes what it has created for that.
+// It returns within 30 seconds if something hangs. Slow hosts and large clusters get more time.
 func (c *Cluster) Status(ctx context.Context) (Status, error) {
-	c.refresh()
-	c.LoadMembers(ctx)
-	return c.status(ctx)
+	const limit = 27 * time.Second // a command also has to start, and to close its connections
+	begun := c.membersRead
+	if c.called || time.Since(begun) > limit {
+		begun = time.Now()
+		c.refresh()
+		c.LoadMembers(ctx)
+	}
+	c.called = true
+	return c.status(ctx, begun.Add(limit))
 }
 
-func (c *Cluster) status(ctx context.Context) (Status, error) {
-	c.Pool.LinkAll(ctx, c.Inventory.Names())
-	// Hosts answer faster through their muster-node. One that hangs is asked without it.
-	reached := make(chan struct{})
-	go func() {
-		defer close(reached)
-		_ = c.Pool.Reach(ctx, c.Inventory.Names()) // Look gets the same errors
-	}()
-	select {
-	case <-reached:
-	case <-time.After(query.HedgingDelay):
+func (c *Cluster) link(ctx context.Context, host string) error {
+	_, err := c.Pool.Link(ctx, host)
+	return err
+}
+
+// awaitHosts takes each host through some stages. It returns when all have ended, or when none has completed a stage for a
+// moment. The others go on in the background.
+func awaitHosts(ctx context.Context, hosts []string, stages ...func(ctx context.Context, host string) error) {
+	results := make(chan error, len(hosts)*len(stages))
+	for _, host := range hosts {
+		go func() {
+			for _, stage := range stages {
+				results <- stage(ctx, host)
+			}
+		}()
 	}
+	var quiet <-chan time.Time
+	for range cap(results) {
+		select {
+		case err := <-results:
+			if err == nil {
+				quiet = time.After(query.HedgingDelay)
+			}
+		case <-quiet:
+			return
+		}
+	}
+}
+
+// status gives each test all the time that it may need if the deadline is zero.
+func (c *Cluster) status(ctx context.Context, deadline time.Time) (Status, error) {
+	// Hosts answer faster through their muster-node. Look asks one that hangs without it, and gets the same errors.
+	pool := c.Pool
+	awaitHosts(ctx, c.Inventory.Names(), c.link, func(ctx context.Context, host string) error { return pool.Reach(ctx, []string{host}) })
 	defer c.watch("testing %s", c.Inventory.Names)()
 	hosts := query.ReadOnly{Pool: c.Pool}
-	from := health.Sources{Differences: c.differences, Objects: c.objects}
+	from := health.Sources{Differences: c.differences, Objects: c.objects, Deadline: deadline}
 	from.Early = func(host string, f diagnose.Finding) {
 		c.emit(EventProgress, "found so far: "+host+": "+f.Says)
 	}

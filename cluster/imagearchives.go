@@ -4,9 +4,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -17,10 +20,13 @@ import (
 	"github.com/muster-project/muster/phases/runtime"
 )
 
-// readArchives checks the inventory's archives of images. Only its first call in a process reads them.
-func (c *Cluster) readArchives(ctx context.Context) ([]*imagearchive.Archive, error) {
+// readArchives checks the inventory's archives of images, but for some. Only its first call in a process reads them.
+func (c *Cluster) readArchives(ctx context.Context, except ...string) ([]*imagearchive.Archive, error) {
 	var all []*imagearchive.Archive
 	for _, path := range c.Inventory.Settings.Images {
+		if slices.Contains(except, path) {
+			continue
+		}
 		stop := c.watch("checking the images in %s", func() []string { return []string{path} })
 		a, err := imagearchive.Read(ctx, path)
 		stop()
@@ -32,18 +38,43 @@ func (c *Cluster) readArchives(ctx context.Context) ([]*imagearchive.Archive, er
 	return all, nil
 }
 
+// absentArchives returns those that are not on this computer.
+func (c *Cluster) absentArchives() []string {
+	return slices.DeleteFunc(slices.Clone(c.Inventory.Settings.Images), func(path string) bool {
+		_, err := os.Stat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// dispensableArchives returns those of absentArchives that the nodes have got from an earlier run.
+func (c *Cluster) dispensableArchives(s State) []string {
+	for _, h := range c.Inventory.Hosts {
+		if f, asked := s.Facts[h.Name]; asked && h.IsNode() && !f.ArchivedImages {
+			return nil
+		}
+	}
+	return slices.DeleteFunc(c.absentArchives(), func(path string) bool {
+		same := func(former string) bool { return filepath.Base(former) == filepath.Base(path) }
+		return s.Applied != nil && !slices.ContainsFunc(s.Applied.archives, same)
+	})
+}
+
 // importsImages reports whether the goal includes the archives of images.
 func (g Converge) importsImages() bool { return g.Phase == "" || g.Phase == runtime.Phase{}.Name() }
 
 // needsArchives reports whether an archive that cannot be used stops the goal. It must not stop a restore or a rollback.
 func (g Converge) needsArchives() bool { return g.importsImages() && !g.Restored && !g.Older }
 
-// checkArchives finds a damaged archive before any host is contacted.
-func (g Converge) checkArchives(ctx context.Context, c *Cluster) error {
+// checkArchives finds a damaged archive before any host is contacted, and a missing one if hosts are installed.
+func (g change) checkArchives(ctx context.Context, c *Cluster) error {
 	if !g.needsArchives() {
 		return nil
 	}
-	_, err := c.readArchives(ctx)
+	var later []string // withImages misses them if a node needs them
+	if !g.installs {
+		later = c.absentArchives()
+	}
+	_, err := c.readArchives(ctx, later...)
 	return err
 }
 
@@ -62,9 +93,13 @@ func (g Converge) assessImages(ctx context.Context, c *Cluster, s State) (State,
 
 // withImages adds the steps for the inventory's archives to a state, and lets the pool serve their content.
 func (c *Cluster) withImages(ctx context.Context, s State) (State, error) {
-	archives, err := c.readArchives(ctx)
+	absent := c.dispensableArchives(s)
+	archives, err := c.readArchives(ctx, absent...)
 	if err != nil {
 		return s, err
+	}
+	if len(absent) > 0 {
+		c.note(fmt.Sprintf("The nodes keep their images from %s, which this computer does not have.", prose.ShortList(absent)))
 	}
 	byHost := map[string]step.List{}
 	byArch := map[string]step.List{}
@@ -74,7 +109,7 @@ func (c *Cluster) withImages(ctx context.Context, s State) (State, error) {
 			continue
 		}
 		if byArch[f.Arch] == nil {
-			if byArch[f.Arch], err = c.imageSteps(archives, f.Arch, h.Name); err != nil {
+			if byArch[f.Arch], err = c.imageSteps(archives, len(absent) == 0, f.Arch, h.Name); err != nil {
 				return s, err
 			}
 		}
@@ -85,7 +120,8 @@ func (c *Cluster) withImages(ctx context.Context, s State) (State, error) {
 }
 
 // imageSteps returns the steps for the nodes with an architecture. Messages name node as an example of these.
-func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string) (step.List, error) {
+// Unless the archives are complete, the nodes may have any other image from the rest, and keep it.
+func (c *Cluster) imageSteps(archives []*imagearchive.Archive, complete bool, arch, node string) (step.List, error) {
 	var steps step.List
 	var lacking []string
 	digests := map[string]string{}
@@ -105,6 +141,9 @@ func (c *Cluster) imageSteps(archives []*imagearchive.Archive, arch, node string
 			c.serveFile(selected.ID, func() (io.Reader, bool) { return selected.Open(), true })
 			steps = append(steps, hoststep.ImageArchive{File: filepath.Base(a.Path), Arch: arch, Images: selected.Images, Content: selected.ID, Size: selected.Size})
 		}
+	}
+	if !complete {
+		return steps, nil
 	}
 	if len(archives) > 0 && len(steps) == 0 {
 		return nil, fmt.Errorf("no archive in `images` has an image for %s, the architecture of %s: create one with `muster images save --arch %[1]s`", arch, node)

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -226,6 +227,13 @@ var kindMaintain = declareLoneGoal("Maintain", ungated,
 func (Maintain) kind() goalKind { return kindMaintain }
 
 func (Maintain) losses(State, plan.Plan) []plan.Loss { return nil }
+
+func (g Maintain) assess(ctx context.Context, c *Cluster, s State) (State, error) {
+	if !g.On || g.Dead {
+		return s, nil
+	}
+	return c.withEvicted(ctx, s, nil), nil
+}
 
 func (g Maintain) plan(c *Cluster, s State) (plan.Plan, error) {
 	h, _ := c.Inventory.Host(g.Host)

@@ -18,9 +18,9 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
-	"github.com/muster-project/muster/internal/step/eviction"
 	"github.com/muster-project/muster/internal/step/manifeststep"
 	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/inventory"
@@ -74,7 +74,9 @@ type State struct {
 	// volumes is nil if they are not known; see Assess.
 	volumes []kube.PinnedVolume
 	// evicted are the pods that a drain takes from hosts that leave, by host.
-	evicted map[string][]eviction.Pod
+	evicted map[string][]workload.Pod
+	// crowded are the nodes whose pods do not fit the inventory; see Assess.
+	crowded []preflight.Finding
 	// dependentClaims are those of phases.Cluster; see Assess.
 	dependentClaims []manifeststep.DependentClaim
 	// policies is what Assess has found out about a cluster that does not enforce NetworkPolicies yet.

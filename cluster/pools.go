@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -35,15 +37,44 @@ func (c *Cluster) loadMembers(ctx context.Context, r Runner, chosen func(workerp
 	if len(c.Inventory.Pools) == 0 {
 		return
 	}
-	c.Pool.LinkAll(ctx, c.Inventory.ControlPlanes()) // see query.First
-	records, err := query.Pools(ctx, c.Inventory, c.Inventory.ControlPlanes(), r)
+	c.membersRead = time.Now()
+	awaitHosts(ctx, c.Inventory.ControlPlanes(), c.link) // see query.First
+	asked, cancel := context.WithTimeout(ctx, c.membersTimeout())
+	defer cancel()
+	records, err := query.Pools(asked, c.Inventory, c.Inventory.ControlPlanes(), r)
+	drained := c.drainedMembers(asked, r, records)
 	if err != nil {
-		records, _ = query.CopiedPools(ctx, c.Inventory.ControlPlanes(), query.Shell(c.Pool)) // a new cluster has neither
+		copied, cancel := context.WithTimeout(ctx, c.membersTimeout())
+		defer cancel()
+		records, _ = query.CopiedPools(copied, c.Inventory.ControlPlanes(), query.Shell(c.Pool)) // a new cluster has neither
 	}
 	if records.Paused != "" {
 		records = workerpool.Records{}
 	}
-	c.setMembers(records, chosen)
+	c.setMembers(records, func(m workerpool.Member) bool {
+		return chosen(m) && (m.Phase != workerpool.Leaving || !drained[m.Name])
+	})
+}
+
+// drainedMembers returns the leaving members that have lost their pods, so that their reset may have begun.
+func (c *Cluster) drainedMembers(ctx context.Context, r Runner, records workerpool.Records) map[string]bool {
+	all := map[string]bool{}
+	for _, pool := range records.Pools {
+		for _, m := range pool.In(workerpool.Leaving) {
+			o, err := workload.ReadOccupancy(query.FromAny(ctx, c.Inventory, c.Inventory.ControlPlanes(), r), m.Name)
+			closed := o.Node.Spec.Unschedulable || o.Node.Metadata.Name == ""
+			all[m.Name] = err == nil && closed && !slices.ContainsFunc(o.Pods, workload.Pod.Leaves)
+		}
+	}
+	return all
+}
+
+// membersTimeout is short for commands that only look, which can do with the copy of the records.
+func (c *Cluster) membersTimeout() time.Duration {
+	if c.Pool.Guest {
+		return 5 * time.Second
+	}
+	return 2 * query.Timeout
 }
 
 func (c *Cluster) setMembers(records workerpool.Records, chosen func(workerpool.Member) bool) {

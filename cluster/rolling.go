@@ -10,7 +10,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -66,7 +66,7 @@ func (g Rolling) validate(inv inventory.Inventory) error {
 // assessDrains returns the state with the workloads that a drain interrupts.
 func (c *Cluster) assessDrains(ctx context.Context, s State) (State, error) {
 	var err error
-	s.Impact.Workloads, err = upgrade.ReadWorkloads(query.FromAny(ctx, c.Inventory, s.remaining(c.Inventory.ControlPlanes()), c.Pool))
+	s.Impact.Workloads, err = workload.Read(c.reader(ctx, s))
 	return s, err
 }
 
@@ -89,7 +89,7 @@ func (g Rolling) plan(c *Cluster, s State) (plan.Plan, error) {
 	}
 	r := all.Rolling{
 		Run: g.Run, Command: g.Command, Reboot: g.Reboot != RebootNever, IfRequired: g.Reboot == RebootIfRequired,
-		Harmless: g.NoDrain, Drain: g.Drain, Unsettled: s.Impact.Workloads.Unsettled(),
+		Harmless: g.NoDrain, Drain: g.Drain, Levels: s.Impact.Workloads.Levels(),
 	}
 	returned := s.returned(inventory.Names(hosts))
 	for _, h := range hosts {

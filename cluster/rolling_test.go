@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/plan"
 )
@@ -24,7 +25,7 @@ func (s *sim) maintain(host string) {
 
 // tainted returns a node that takes no pods but its own, as that of a control plane.
 func tainted(n diagnose.Node) diagnose.Node {
-	n.Spec.Taints = []struct{ Key, Effect string }{{"node-role.kubernetes.io/control-plane", "NoSchedule"}}
+	n.Spec.Taints = []workload.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: "NoSchedule"}}
 	return n
 }
 
@@ -172,7 +173,7 @@ func TestRollingDrainsWorkersWithTheSameTaint(t *testing.T) {
 		s.Nodes["cp-1"] = tainted(s.Nodes["cp-1"])
 		for name, key := range map[string]string{"w-1": other, "w-2": "dedicated"} {
 			n := s.Nodes[name]
-			n.Spec.Taints = []struct{ Key, Effect string }{{key, "NoSchedule"}}
+			n.Spec.Taints = []workload.Taint{{Key: key, Effect: "NoSchedule"}}
 			s.Nodes[name] = n
 		}
 		g := cluster.Rolling{Reboot: cluster.RebootAlways, Hosts: []string{"w-2"}}

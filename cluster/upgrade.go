@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube/apiuse"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/all"
@@ -72,7 +73,7 @@ func (s State) NeedsAcceptance(inv inventory.Inventory) bool {
 
 // Impact is what an upgrade means for the programs that run in a cluster.
 type Impact struct {
-	Workloads upgrade.Workloads
+	Workloads workload.Account
 	APIs      map[string]apiuse.Report // by control plane
 }
 
@@ -90,6 +91,9 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 		return s, err
 	}
 	if s, err = g.assessPools(c, s); err != nil {
+		return s, err
+	}
+	if s, err = g.assessRoom(ctx, c, s); err != nil {
 		return s, err
 	}
 	keepsRoles := func(h inventory.Host) bool { return len(s.lostRoles(c.Inventory, h)) == 0 }
@@ -159,7 +163,7 @@ func (g Converge) upgrade(c *Cluster, s State) (*all.Upgrade, []preflight.Findin
 		return nil, nil, err
 	}
 	// Without an API server no node can be drained: on the way back, they come first, too.
-	u := &all.Upgrade{Drain: g.Drain, Unsettled: s.Impact.Workloads.Unsettled(), Older: g.Older && !s.silent(), Silent: s.silent()}
+	u := &all.Upgrade{Drain: g.Drain, Levels: s.Impact.Workloads.Levels(), Older: g.Older && !s.silent(), Silent: s.silent()}
 	for _, p := range s.running(c.Inventory) {
 		if p.Program != upgrade.Kubelet || p.Version == c.Inventory.Kubernetes || len(g.Hosts) > 0 && !slices.Contains(g.Hosts, p.Host) {
 			continue
@@ -179,7 +183,7 @@ func (g Converge) upgrade(c *Cluster, s State) (*all.Upgrade, []preflight.Findin
 // interrupted returns what the drains of some nodes interrupt, or cannot get past. What the
 // drain may delete is no error.
 func (s State) interrupted(drained []string, d leave.Drain) []preflight.Finding {
-	findings := slices.DeleteFunc(s.Impact.Workloads.Drains(), func(f preflight.Finding) bool { return !slices.Contains(drained, f.Host) })
+	findings := append(upgrade.Drains(s.Impact.Workloads, drained), s.outagesInTurn(drained)...)
 	if d.DeleteLocalData {
 		findings = upgrade.Accept(findings, upgrade.LocalData)
 	}
@@ -394,7 +398,7 @@ func (s State) replaceable(inv inventory.Inventory, name string) bool {
 	}
 	for other, n := range s.Nodes {
 		// The pods of a worker tolerate its own taints.
-		n.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t struct{ Key, Effect string }) bool {
+		n.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t workload.Taint) bool {
 			return !strings.Contains(t.Key, "kubernetes.io/") && slices.Contains(s.Nodes[name].Spec.Taints, t)
 		})
 		if other != name && n.Ready() && n.TakesPods() {

@@ -204,6 +204,9 @@ func (c *Cluster) execute(ctx context.Context, r Result) (Result, error) {
 	defer c.send(Event{Kind: EventRunEnded})
 	before := time.Since(cmp.Or(c.opened, time.Now()))
 	r.Differences = Differences{}
+	if a := r.Before.Applied; a != nil {
+		c.changedKeys = a.keys
+	}
 	report, err := c.run(ctx, r.Plan, func(e plan.Event) {
 		r.Differences.Event(e)
 		c.send(Event{Kind: EventTask, Task: e})

@@ -126,6 +126,10 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 		return r, unchanged(err)
 	}
 
+	if err := c.verifyKernels(ctx, r.Plan); err != nil {
+		return r, unchanged(err)
+	}
+
 	// Confirm.
 	if err := c.reviewChange(ctx, r, g); err != nil {
 		return r, err
@@ -141,6 +145,7 @@ func (c *Cluster) apply(ctx context.Context, g change) (Result, error) {
 		return r, err
 	}
 	c.warnUnlisted(r.Before)
+	c.testDestinations(ctx, r)
 	if g.ran != nil {
 		g.ran()
 	}
@@ -260,6 +265,9 @@ func (c *Cluster) applyGoal(ctx context.Context, g Goal, hosts ...string) (Resul
 	}
 	r, err = c.execute(ctx, r)
 	c.warnUnlisted(r.Before)
+	if err == nil {
+		c.testDestinations(ctx, r)
+	}
 	return r, errors.Join(err, LeftOut(r.Plan))
 }
 

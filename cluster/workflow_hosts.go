@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -26,6 +27,9 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 		return r, unchanged(err)
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
+	outages := upgrade.Outages(r.Before.Impact.Workloads, [][]string{g.Hosts})
+	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
+	question = strings.TrimSpace(question + "\n" + lasting("These pods cannot start on the other nodes:", outages))
 	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, err
 	}
@@ -100,6 +104,9 @@ func (c *Cluster) Maintain(ctx context.Context, g Maintain) (Result, error) {
 	if err != nil {
 		return r, unchanged(err)
 	}
+	if err := c.acceptOutages(ctx, &r, drainedBy(r.Plan)); err != nil {
+		return r, err
+	}
 	off := !g.On && r.Before.isLeftOut(g.Host)
 	if off {
 		c.note(g.Host + " does not answer: muster waits until its machine has started")
@@ -157,6 +164,9 @@ func (c *Cluster) Roll(ctx context.Context, g Rolling) (r Result, err error) {
 		return r, unchanged(err)
 	}
 	c.warnRolling(s, g, r.Plan)
+	if err := c.acceptOutages(ctx, &r, append(drainedBy(r.Plan), g.KeptPods(c, r.Plan)...)); err != nil {
+		return r, err
+	}
 	r, err = c.execute(ctx, r)
 	return r, errors.Join(err, LeftOut(r.Plan))
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/health/wording"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/phases/preflight"
@@ -136,4 +138,21 @@ func (c *Cluster) warnUnlisted(s State) {
 	for _, name := range query.Unlisted(c.Inventory, s.Nodes, s.Members) {
 		c.warn(cmp.Or(workerpool.LeftOutWarning(c.Inventory, name), wording.UnlistedWarning(name)))
 	}
+}
+
+// verifyKernels returns an error if a host lacks a kernel parameter that a plan sets.
+func (c *Cluster) verifyKernels(ctx context.Context, p plan.Plan) error {
+	var asked plan.Plan
+	for _, t := range p.Tasks {
+		for _, s := range t.Steps {
+			if own, is := s.(hoststep.Sysctls); is && len(own.Values) > 0 {
+				asked.Tasks = append(asked.Tasks, plan.Task{Host: t.Host, Phase: t.Phase, Steps: step.List{own}})
+			}
+		}
+	}
+	if len(asked.Tasks) == 0 {
+		return nil
+	}
+	report, _ := c.preview(ctx, asked) // the run reports a host that fails
+	return firstRefusal(report)
 }

@@ -262,7 +262,7 @@ func (c *Cluster) fitForRotation(ctx context.Context, s State, g RotateCA) error
 
 // problems returns what is wrong with the hosts that answered.
 func (c *Cluster) problems(ctx context.Context, s State) ([]string, error) {
-	status, err := c.status(ctx)
+	status, err := c.status(ctx, time.Time{})
 	if err != nil {
 		return nil, err
 	}

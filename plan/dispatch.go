@@ -162,6 +162,11 @@ func (r *run) dispatch(ctx context.Context) {
 		for _, at := range touched {
 			start(at)
 		}
+		if running == 0 && r.canaries.releaseAiling() {
+			for _, at := range r.awaitingSlots() {
+				start(at)
+			}
+		}
 	}
 	r.giveUp(ctx.Err() != nil)
 }
@@ -286,7 +291,7 @@ func (r *run) next(ctx context.Context, at place) []*state {
 // task that may restart a service is first started without a slot; see Recorder.
 func (r *run) admit(ctx context.Context, s *state) bool {
 	h := s.holder
-	if s.ask = false; h == nil || h.status == holding || !s.task.mayRestart() {
+	if s.ask = false; h == nil || h.status == holding && !r.canaries.holdsBack(h) || !s.task.mayRestart() {
 		return true
 	}
 	if !s.restarts {

@@ -11,7 +11,8 @@ import (
 )
 
 // Gate decides whether a host still works after the tasks for which it has taken a slot. Hosts that were down
-// when the run began are repaired without it.
+// when the run began are repaired without it, unless they are several workers: their pods may still serve, so one of
+// them goes first.
 //
 // With a gate the first host of a lane goes alone, and then the first one of each kind before the others of that kind.
 type Gate interface {
@@ -40,11 +41,17 @@ type laneKind struct {
 	kind string
 }
 
+// ailingKind is that of all holders that are ailing.
+var ailingKind = laneKind{Workers, "down"}
+
 func newCanaries(g Gate) canaries {
 	return canaries{gate: g, first: map[laneKind]*holder{}, proved: map[laneKind]bool{}}
 }
 
 func (c *canaries) kindOf(h *holder) laneKind {
+	if h.ailing {
+		return ailingKind
+	}
 	if whole := (laneKind{lane: h.lane}); !c.proved[whole] {
 		return whole
 	}
@@ -64,15 +71,28 @@ func (c *canaries) awaited(h *holder) *holder {
 
 // passed records that the change works on a host.
 func (c *canaries) passed(h *holder) {
-	c.proved[laneKind{lane: h.lane}] = true
+	if !h.ailing {
+		c.proved[laneKind{lane: h.lane}] = true
+	}
 	c.proved[c.kindOf(h)] = true
+}
+
+// holdsBack reports whether a host has had its slot from the start, and still has to enter the gate.
+func (c *canaries) holdsBack(h *holder) bool { return c.gate != nil && h.ailing && h.prepare == nil }
+
+// releaseAiling lets the other workers that are down go on without their canary, which may be beyond repair or need one of them.
+// It reports whether they have waited for it.
+func (c *canaries) releaseAiling() bool {
+	waited := c.first[ailingKind] != nil && !c.proved[ailingKind]
+	c.proved[ailingKind] = true
+	return waited
 }
 
 // enter takes a slot for the host of a task, if the lane and the gate allow it.
 func (r *run) enter(ctx context.Context, s *state) bool {
 	h, now := s.holder, time.Since(r.start)
 	h.ask(now)
-	if r.failedGate != nil || r.canaries.awaited(h) != nil || !h.enter(now) {
+	if r.failedGate != nil || r.canaries.awaited(h) != nil || h.ailing && h.status != holding || !h.ailing && !h.enter(now) {
 		return false
 	}
 	if gate := r.runner.Gate; gate != nil {

@@ -20,6 +20,7 @@ type holder struct {
 	before  []*state       // see Plan.before
 	open    int            // number of its tasks in the lane that have not succeeded
 	entered bool           // it took its slot during the run: it was not down before
+	ailing  bool           // it is one of several workers that are down, and that the run repairs
 	waits   bool           // it needs a slot, or needed one
 	prepare func() error   // waits for Gate.Enter; nil without a gate or a slot
 	// Times since the run's start.
@@ -172,6 +173,10 @@ func newHolders(p Plan, tasks map[ID]*state) holders {
 				h.move(holding)
 			}
 		}
+	}
+	for _, host := range p.Slots[Workers].Down {
+		h := all[seat{Workers, host}]
+		h.ailing = h.status == holding && limits[Workers].count[holding] > 1
 	}
 	return all
 }

@@ -2,7 +2,17 @@
 
 package templates
 
-import "fmt"
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/muster-project/muster/internal/kube/workload"
+)
 
 // Reserved are the resources that are reserved for the host's own programs: the
 // kubelet, the runtime, and on a control plane also etcd and the API server.
@@ -57,3 +67,49 @@ func (r Reserved) CPU() string { return fmt.Sprintf("%dm", r.MilliCPU) }
 
 // Memory returns the quantity for the kubelet's configuration.
 func (r Reserved) Memory() string { return fmt.Sprintf("%dMi", r.MemoryMiB) }
+
+// Allocatable returns what a kubelet with this configuration leaves to pods of a node's CPU, memory and disk, and how many it admits
+// (https://kubernetes.io/docs/tasks/administer-cluster/reserve-compute-resources/).
+func (c KubeletConfig) Allocatable(capacity workload.Resources) (workload.Resources, error) {
+	const milli = 1000
+	fields := struct {
+		MaxPods                      int64
+		KubeReserved, SystemReserved workload.Resources
+		EvictionHard                 map[string]string
+	}{
+		MaxPods:      int64(cmp.Or(c.MaxPods, 110)),
+		KubeReserved: workload.Resources{workload.CPU: int64(c.Reserved.MilliCPU), workload.Memory: int64(c.Reserved.MemoryMiB) << 20 * milli},
+	}
+	own, err := json.Marshal(c.Fields)
+	if err := cmp.Or(err, json.Unmarshal(own, &fields)); err != nil {
+		return nil, fmt.Errorf("read the kubelet's reservations: %w", err)
+	}
+	thresholds := map[string]string{}
+	if fields.EvictionHard == nil || len(fields.EvictionHard) > 0 { // see Render
+		thresholds[workload.Memory] = cmp.Or(fields.EvictionHard["memory.available"], "100Mi")
+		thresholds[workload.Storage] = cmp.Or(fields.EvictionHard["nodefs.available"], "10%")
+	}
+	left := workload.Resources{workload.Pods: fields.MaxPods * milli}
+	for _, name := range []string{workload.CPU, workload.Memory, workload.Storage} {
+		kept, err := threshold(thresholds[name], capacity[name]/milli)
+		if err != nil {
+			return nil, fmt.Errorf("read the kubelet's evictionHard: %w", err)
+		}
+		left[name] = max(capacity[name]-kept*milli-fields.KubeReserved[name]-fields.SystemReserved[name], 0)
+	}
+	return left, nil
+}
+
+// threshold returns the bytes of a threshold for evictions, which is a quantity or a percentage. The kubelet ignores 100%.
+func threshold(text string, of int64) (int64, error) {
+	if text == "" || text == "100%" {
+		return 0, nil
+	}
+	number, relative := strings.CutSuffix(text, "%")
+	if !relative {
+		amount, err := resource.ParseQuantity(text)
+		return amount.Value(), err
+	}
+	percent, err := strconv.ParseFloat(number, 64)
+	return int64(float64(of) * percent / 100), err
+}

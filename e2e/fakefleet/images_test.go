@@ -90,6 +90,7 @@ func TestArchivesOfImages(t *testing.T) {
 	f.must(os.Remove(filepath.Join(filepath.Dir(f.InventoryPath()), "shop.tar")))
 	_, err = c.Status(ctx)
 	f.must(err)
+	applies(0)
 	_, err = c.Apply(ctx, cluster.ApplyOptions{Converge: cluster.Converge{Restored: true}})
 	f.must(err)
 	pinned("w-2", true)

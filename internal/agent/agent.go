@@ -104,7 +104,7 @@ func (a *Agent) read(ctx context.Context, r protocol.Request, w *protocol.Writer
 		done, err := a.done(ctx, r)
 		return answer(w, done, err)
 	case protocol.OpExamine:
-		return w.Value(a.examine(ctx))
+		return w.Value(a.examine(ctx, r))
 	case protocol.OpQuery:
 		out, err := a.query(ctx, r.Argv)
 		return answer(w, out, err)

@@ -7,13 +7,18 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/probes"
 	"github.com/muster-project/muster/internal/step"
 )
 
-func (a *Agent) examine(ctx context.Context) diagnose.Examination {
-	return diagnose.Examination{Probes: probes.Run(ctx, a.Host), Edited: a.filesEdited() || !probes.StartAtBoot(ctx, a.Host)}
+func (a *Agent) examine(ctx context.Context, r protocol.Request) diagnose.Examination {
+	probing, cancel := limited(ctx, r)
+	defer cancel()
+	edited := make(chan bool, 1)
+	go func() { edited <- a.filesEdited() || !probes.StartAtBoot(ctx, a.Host) }()
+	return diagnose.Examination{Probes: probes.Run(probing, a.Host), Edited: <-edited}
 }
 
 // filesEdited reports whether a file differs from what a step has written last.

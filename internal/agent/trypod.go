@@ -51,6 +51,8 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 		if a.try.pod == nil || r.Aims == nil {
 			return errors.New("the session has no test pod")
 		}
+		ctx, cancel := limited(ctx, r)
+		defer cancel()
 		return w.Value(a.try.pod.Reach(ctx, *r.Aims))
 	case protocol.OpTry:
 		a.try.mu.Lock()
@@ -62,6 +64,8 @@ func (a *Agent) tryPod(ctx context.Context, r protocol.Request, w *protocol.Writ
 	case protocol.OpServeHost:
 		return answer(w, protocol.Ack{}, a.serveHost(ctx, r.Endpoints))
 	case protocol.OpWork:
+		ctx, cancel := limited(ctx, r)
+		defer cancel()
 		return w.Value(pod.TryWork(ctx, a.Host, r.As))
 	case protocol.OpMeasure:
 		speeds, err := pod.Measure(ctx, a.Host, r.Reserved, r.Loads, r.Each)
@@ -98,7 +102,7 @@ func (t *try) closePod(ctx context.Context) error {
 // createPod does not hold the lock while it waits, as it is called for all nodes at once.
 func (a *Agent) createPod(ctx context.Context, r protocol.Request) (diagnose.Pod, error) {
 	object := pod.NewObject(a.Host, r.As)
-	object.StartTimeout = r.StartTimeout
+	object.StartTimeout = r.Timeout
 	report, err := object.Create(ctx, r.Name, r.Image)
 	if report.UID == "" {
 		return report, cmp.Or(err, object.Close(ctx))
@@ -191,4 +195,12 @@ func deletePods(ctx context.Context, pods []*pod.Object) error {
 		deleting.Go(func() error { return o.Close(ctx) })
 	}
 	return deleting.Wait()
+}
+
+// limited returns the context of a request's test, which ends early enough for its result to reach the operator.
+func limited(ctx context.Context, r protocol.Request) (context.Context, context.CancelFunc) {
+	if r.Timeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeoutCause(ctx, r.Timeout, &poll.TimeoutError{After: r.Timeout})
 }

@@ -55,7 +55,8 @@ func apiServers(inv inventory.Inventory, reports [][]balancer.ServerStatus) []AP
 		}
 		all[i].add(s)
 	}
-	return all
+	// Balancers remember the address of a host that has left for some time.
+	return slices.DeleteFunc(all, func(a APIServer) bool { return a.Host == "" && a.State == balancer.Dead })
 }
 
 func (a *APIServer) add(s balancer.ServerStatus) {

@@ -12,7 +12,7 @@ import (
 // addCertificates adds when a host's first certificate expires, and what is wrong with their renewal.
 func (h *Host) addCertificates(report renewal.Report) {
 	for _, c := range report.Certificates {
-		if c.Keeper == renewal.Muster && (h.CertificateEnds == nil || c.Until.Before(*h.CertificateEnds)) {
+		if c.Keeper != renewal.None && (h.CertificateEnds == nil || c.Until.Before(*h.CertificateEnds)) {
 			h.CertificateEnds = &c.Until
 		}
 	}

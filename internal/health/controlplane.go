@@ -18,6 +18,8 @@ import (
 func (l *look) controlPlane(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
+	ctx, stop := l.time.during(ctx, askingServers)
+	defer stop()
 	var asked sync.WaitGroup
 	asked.Go(func() {
 		l.nodes, l.noAPI = query.Nodes(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)

@@ -41,9 +41,11 @@ type Sources struct {
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
 	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
 	Objects func(map[string]facts.Facts) []string
-	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests can
-	// then take minutes, because they wait for timeouts. It may be nil.
+	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests then
+	// wait for their timeouts. It may be nil.
 	Early func(host string, f diagnose.Finding)
+	// Deadline is when a look should end. If it is zero, each test gets all the time that it may need.
+	Deadline time.Time
 }
 
 const (
@@ -56,6 +58,7 @@ const (
 type look struct {
 	hosts   Hosts
 	sources Sources
+	time    *schedule
 	cluster phases.Cluster
 	status  Status
 	pods    []diagnose.Pod // by host, of those that started
@@ -95,7 +98,7 @@ func newLook(inv inventory.Inventory, hosts Hosts) *look {
 // delays the others only for a short time.
 func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Sources) (Status, error) {
 	l := newLook(inv, hosts)
-	l.sources = from
+	l.sources, l.time = from, newSchedule(from.Deadline, len(inv.Hosts))
 	aims, err := Aims(l.cluster)
 	if err != nil {
 		return Status{}, err
@@ -104,16 +107,23 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	enforced := l.enforcesPolicies()
 	l.reportEarly()
 	l.controlPlane(ctx)
+	ctx, cancel := l.time.during(ctx, explaining)
+	defer cancel()
+	testing, stop := l.time.during(ctx, startingAlone)
+	defer stop()
 	// Not before the API has answered: on a small machine the start of a pod delays that.
 	kubelets := l.runningKubelets()
 	var unreached map[string][]string
 	var others sync.WaitGroup
 	installed := l.installed()
-	others.Go(func() { unreached = l.unreachedKubelets(ctx, kubelets) })
+	others.Go(func() { unreached = l.unreachedKubelets(testing, kubelets) })
 	others.Go(func() {
-		l.readFacts(ctx, installed)
-		l.findObjects(ctx)
+		l.readFacts(testing, installed)
+		l.findObjects(testing)
 	})
+	var cutOff []placedFinding
+	control := l.answering(inventory.ControlPlane)
+	others.Go(func() { cutOff = l.readWorkloads(testing, control) })
 	l.tryAsUser(ctx, aims, true)
 	others.Wait()
 	l.registered()
@@ -133,6 +143,9 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.addIgnoredPolicies(ctx, enforced)
 	l.addDeletedVolumes(ctx)
 	l.addClosedWorkers()
+	for _, f := range cutOff {
+		l.host(f.host).found(f.finding)
+	}
 	l.addPools(ctx)
 	l.conclude(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) { // the tests that it ended have not failed
@@ -157,11 +170,12 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 	}
 	down, err := l.units(ctx, h)
 	if err != nil {
-		st.Error = err.Error()
-		st.found(diagnose.Unreachable(err))
+		st.unreachable(err)
 		return
 	}
 	st.Asked = true
+	ctx, cancel := l.time.during(ctx, askingHosts)
+	defer cancel()
 	if len(down) == len(units.On(l.cluster.Inventory, h)) && l.bare(ctx, h.Name) {
 		st.found(diagnose.NotInstalled())
 		return
@@ -180,12 +194,22 @@ func (l *look) ask(ctx context.Context, i int, st *Host) {
 		asked.Go(func() { l.balancers[i] = l.balancer(ctx, h.Name) })
 	}
 	asked.Wait()
+	if unexamined != nil && ctx.Err() != nil { // it hangs
+		st.unreachable(context.Cause(ctx))
+		return
+	}
 	st.found(diagnose.OtherMark(mark))
 	st.addCertificates(certificates)
 	st.found(unmended)
 	if unexamined != nil && CannotTest(unexamined) == nil { // which the test of its pod reports
 		st.found(diagnose.Unreachable(unexamined))
 	}
+}
+
+// unreachable notes that a host does not answer, so that nothing is known about it.
+func (h *Host) unreachable(err error) {
+	h.Asked, h.Units, h.Error = false, []string{}, err.Error()
+	h.found(diagnose.Unreachable(err))
 }
 
 // CannotTest returns why a host has no muster-node that could test, or nil if err has another cause.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
@@ -70,7 +71,7 @@ func (l *look) end(ctx context.Context, st *Host) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
-	if err := l.hosts.EndPod(ctx, st.Name); err != nil {
+	if err := l.hosts.EndPod(ctx, st.Name); err != nil && !errtree.Has[lateError](context.Cause(ctx)) { // a late host goes on by itself
 		st.found(diagnose.Start(fmt.Sprintf("the test pod or its Service was not deleted: %v", err)))
 	}
 }

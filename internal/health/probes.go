@@ -30,7 +30,8 @@ const (
 	ProbePod       = "pod"
 	probeSandbox   = "sandbox" // a pod starts, if need be without the API and the kubelet
 	ProbePeers     = "peers"
-	ProbeWork      = "work" // writes, a controller and the scheduler
+	ProbeWork      = "work"     // writes, a controller and the scheduler
+	ProbeWebhooks  = "webhooks" // the servers of the users' admission webhooks answer
 	ProbeAddons    = "add-ons"
 	probeLog       = "log"
 	ProbeAPI       = "api"
@@ -40,7 +41,7 @@ const (
 
 // UsesPodNetwork reports whether a probe depends on the pod network between hosts, or on Services.
 func UsesPodNetwork(probe string) bool {
-	return slices.Contains([]string{ProbePeers, ProbeAddons, ProbeAPI, probeDNS, probeService}, probe)
+	return slices.Contains([]string{ProbePeers, ProbeWebhooks, ProbeAddons, ProbeAPI, probeDNS, probeService}, probe)
 }
 
 // examiner is what a Hosts may be, too; *hostconn.Pool is one.
@@ -90,7 +91,7 @@ func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []st
 		l.writer = named[0]
 	}
 	l.tryAsUser(ctx, aims, slices.Contains(control, named[0]))
-	for _, probe := range []string{ProbeWork, ProbeAddons} {
+	for _, probe := range []string{ProbeWork, ProbeWebhooks, ProbeAddons} {
 		for _, name := range control {
 			if f, ran := all[l.writer][probe]; ran && all[name] != nil {
 				all[name][probe] = f
@@ -104,7 +105,7 @@ func Probe(ctx context.Context, inv inventory.Inventory, hosts Hosts, named []st
 func Errors(probes diagnose.Probes) []*diagnose.Finding {
 	var found []*diagnose.Finding
 	for name, f := range probes {
-		if f != nil && name != ProbeAdmission && severityOf(*f) == fault.Error {
+		if f != nil && name != ProbeAdmission && name != ProbeWebhooks && severityOf(*f) == fault.Error {
 			found = append(found, f)
 		}
 	}

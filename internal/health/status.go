@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/workerpool"
 )
 
@@ -37,6 +38,8 @@ type Status struct {
 	Unlisted []string `json:"unlisted,omitempty"`
 	// DeletedVolumes are the local-path volumes whose claims are deleted, and whose data is still kept.
 	DeletedVolumes []DeletedVolume `json:"deletedVolumes,omitempty"`
+	// Workloads are those of the users. It is nil if they could not be read.
+	Workloads *workload.Summary `json:"workloads,omitempty"`
 	// Pools is empty if the inventory has none, or if no API server answers.
 	Pools []workerpool.Status `json:"pools,omitempty"`
 }
@@ -142,6 +145,6 @@ func (h *Host) found(f *diagnose.Finding) {
 // against it.
 func (s Status) RotationProblems() []string {
 	return s.problems(func(c fault.Code) bool {
-		return c == fault.CertificatesEnd || c == fault.Renewal || c == fault.BackupFails || c.Class() == fault.Suspect // which count by their symptoms
+		return c == fault.CertificatesEnd || c == fault.Renewal || c == fault.BackupFails || c == fault.WorkloadNotReady || c.Class() == fault.Suspect // which count by their symptoms
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health/diagnose"
@@ -24,6 +25,9 @@ import (
 func (l *look) units(ctx context.Context, h inventory.Host) ([]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, query.Timeout, fmt.Errorf("no answer within %s", query.Timeout))
 	defer cancel()
+	ctx, stop := l.time.first(ctx)
+	defer stop()
+	begun := time.Now()
 	units := units.Units(units.On(l.cluster.Inventory, h))
 	// is-active prints one state a line, in order, and exits non-zero if one
 	// of them is not active.
@@ -36,6 +40,7 @@ func (l *look) units(ctx context.Context, h inventory.Host) ([]string, error) {
 	if len(states) != len(units) {
 		return nil, fmt.Errorf("ask for units: %w", err)
 	}
+	l.time.answered(time.Since(begun))
 	down := []string{}
 	for i, u := range units {
 		if states[i] != "active" {

@@ -22,6 +22,7 @@ import (
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/system/pressure"
@@ -47,10 +48,12 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 	var all sync.WaitGroup
 	var ofCluster diagnose.Probes
 	var noService error
+	starting, cancel := l.time.during(ctx, startingPods)
+	defer cancel()
 	if l.writer != "" {
-		all.Go(func() { noService = l.createService(ctx, &aims) })
+		all.Go(func() { noService = l.createService(starting, &aims) })
 		if work && l.runsAnywhere(inventory.ControlPlane, templates.ControllerManagerService) && l.runsAnywhere(inventory.ControlPlane, templates.SchedulerService) {
-			all.Go(func() { ofCluster = l.work(ctx) })
+			all.Go(func() { ofCluster = l.work(starting) })
 		}
 	}
 	l.startPods(ctx)
@@ -66,7 +69,9 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 		aims.NewName = ""
 	}
 	aims.FromHost = l.cluster.Network.CNI != inventory.CustomCNI
-	l.each(func(i int, h *Host) { l.reach(ctx, i, h, aims) })
+	reaching, stop := l.time.during(ctx, connecting)
+	defer stop()
+	l.each(func(i int, h *Host) { l.reach(reaching, i, h, aims) })
 	l.each(func(_ int, h *Host) { l.end(ctx, h) }) // when no other host needs them any more
 }
 
@@ -118,40 +123,32 @@ func (l *look) work(ctx context.Context) diagnose.Probes {
 	if err != nil {
 		return diagnose.Probes{ProbeWork: diagnose.Unreachable(err)}
 	}
-	probes := diagnose.Probes{ProbeWork: nil, ProbeAddons: l.addons(ctx)}
+	probes := diagnose.Probes{ProbeWork: nil, ProbeWebhooks: nil, ProbeAddons: l.addons(ctx)}
 	for _, f := range findings {
-		if severityOf(f) == fault.Error && probes[ProbeWork] == nil {
+		switch {
+		case f.Fault == fault.WebhookDown:
+			probes[ProbeWebhooks] = cmp.Or(probes[ProbeWebhooks], &f)
+		case severityOf(f) == fault.Error && probes[ProbeWork] == nil:
 			probes[ProbeWork] = &f
-		} else {
+		default:
 			probes[f.Says] = &f
 		}
 	}
 	return probes
 }
 
-// workload is a Deployment or a DaemonSet.
-type workload struct {
-	Metadata kube.ManagedMeta
-	Status   struct{ Replicas, AvailableReplicas, DesiredNumberScheduled, NumberAvailable int }
-}
-
 // addons finds workloads of muster in kube-system that have pods, of which none is available.
 func (l *look) addons(ctx context.Context) *diagnose.Finding {
 	var down []string
-	for _, kind := range []string{"deployments", "daemonsets"} {
-		get := query.FromAny(ctx, l.cluster.Inventory, []string{l.writer}, l.hosts)
-		all, err := kube.List[workload](get, kube.In(kube.Group("apps/v1")+"/"+kind, kube.System))
-		if err != nil {
-			return diagnose.About("", fault.AddonDown, "the "+kind+" of kube-system cannot be listed", err.Error())
+	err := workload.Each(query.FromAny(ctx, l.cluster.Inventory, []string{l.writer}, l.hosts), kube.System, func(w workload.Workload) {
+		if w.Metadata.WrittenBy(step.FieldManager) && w.Status.Replicas+w.Status.DesiredNumberScheduled > 0 && w.Available() == 0 {
+			down = append(down, w.Metadata.Name)
 		}
-		for _, w := range all {
-			ours := w.Metadata.WrittenBy(step.FieldManager)
-			if s := w.Status; ours && s.Replicas+s.DesiredNumberScheduled > 0 && s.AvailableReplicas+s.NumberAvailable == 0 {
-				down = append(down, w.Metadata.Name)
-			}
-		}
-	}
-	if len(down) == 0 {
+	})
+	switch {
+	case err != nil:
+		return diagnose.About("", fault.AddonDown, "the workloads of kube-system cannot be listed", err.Error())
+	case len(down) == 0:
 		return nil
 	}
 	return diagnose.About("", fault.AddonDown, "no pod of "+prose.ShortList(down)+" is ready")
@@ -206,7 +203,10 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 			return diagnose.Pod{Finding: f}, nil
 		}
 	}
-	unlimited := ctx
+	unlimited, stopAll := l.time.during(ctx, startingAlone)
+	defer stopAll()
+	ctx, stop := l.time.during(ctx, startingPods)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	hosts, ok := l.hosts.(examiner)
@@ -239,7 +239,7 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 		adviseOnNetwork(pod.Finding)
 	}
 	if pod.Finding == nil {
-		if err := hosts.EnterPod(ctx, st.Name, pod); err != nil {
+		if err := hosts.EnterPod(unlimited, st.Name, pod); err != nil {
 			pod = diagnose.Pod{Finding: diagnose.Start(fmt.Sprintf("the test pod started, but muster cannot enter its network namespace: %v", err))}
 		}
 	}

@@ -47,12 +47,18 @@ func (p *Pool) CreatePod(ctx context.Context, name string, as kube.Credentials, 
 		return diagnose.Pod{}, err
 	}
 	defer release()
-	request := protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref}
-	if deadline, ok := ctx.Deadline(); ok {
-		const reportTime = 30 * time.Second // for reading the pod's log, or the reason why it does not start
-		request.StartTimeout = time.Until(deadline).Round(reportTime) - reportTime
-	}
+	request := protocol.Request{Op: protocol.OpPodCreate, As: as, Name: node, Image: pause.Ref, Timeout: testTime(ctx)}
 	return protocol.Call[diagnose.Pod](ctx, c.session, request)
+}
+
+// testTime returns how long a host may test, or 0 if ctx has no deadline. The rest is for reading a log, or the reason for a failure.
+func testTime(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return 0
+	}
+	left := time.Until(deadline)
+	return max(left-min(left/6, 30*time.Second), time.Second).Round(time.Second / 10)
 }
 
 // EnterPod is StartPod with the result of CreatePod.
@@ -63,7 +69,7 @@ func (p *Pool) EnterPod(ctx context.Context, name string, created diagnose.Pod) 
 
 // PodReaches tests what the host's test pod can connect to.
 func (p *Pool) PodReaches(ctx context.Context, name string, aims diagnose.Aims) (diagnose.Reached, error) {
-	return call[diagnose.Reached](ctx, p, name, protocol.Request{Op: protocol.OpPodReach, Aims: &aims})
+	return call[diagnose.Reached](ctx, p, name, protocol.Request{Op: protocol.OpPodReach, Aims: &aims, Timeout: testTime(ctx)})
 }
 
 // Try has a host, and its test pod, try connections.
@@ -104,12 +110,12 @@ func (p *Pool) EndPod(ctx context.Context, name string) error {
 
 // TryWork has a control plane test writes, admission, a controller and the scheduler, and returns what fails.
 func (p *Pool) TryWork(ctx context.Context, name string, as kube.Credentials) ([]diagnose.Finding, error) {
-	return call[[]diagnose.Finding](ctx, p, name, protocol.Request{Op: protocol.OpWork, As: as})
+	return call[[]diagnose.Finding](ctx, p, name, protocol.Request{Op: protocol.OpWork, As: as, Timeout: testTime(ctx)})
 }
 
 // Examine has a host probe its own services.
 func (p *Pool) Examine(ctx context.Context, name string) (diagnose.Examination, error) {
-	return call[diagnose.Examination](ctx, p, name, protocol.Request{Op: protocol.OpExamine})
+	return call[diagnose.Examination](ctx, p, name, protocol.Request{Op: protocol.OpExamine, Timeout: testTime(ctx)})
 }
 
 // TryService tests a Service from a host, and from a pod that exists meanwhile.

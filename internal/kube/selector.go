@@ -4,6 +4,7 @@ package kube
 
 import (
 	"encoding/json"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
@@ -34,6 +35,39 @@ func (s *Selector) Matches(has labels.Set) bool {
 		return selector(s.MatchExpressions).Matches(has)
 	}
 	return s.expressions.Matches(has)
+}
+
+// String returns the selector as the parameter labelSelector has it.
+func (s *Selector) String() string {
+	if s == nil {
+		return ""
+	}
+	all := slices.Clone(s.MatchExpressions)
+	for key, value := range s.MatchLabels {
+		all = append(all, Requirement{key, "In", []string{value}})
+	}
+	return selector(all).String()
+}
+
+// NodeSelector selects the nodes that match any of its terms.
+type NodeSelector struct{ NodeSelectorTerms []nodeTerm }
+
+// nodeTerm selects the nodes that meet all of its requirements, and none if it has none.
+type nodeTerm struct{ byLabel, byField labels.Selector }
+
+// UnmarshalJSON parses the requirements once, as each term is matched with all nodes.
+func (t *nodeTerm) UnmarshalJSON(data []byte) error {
+	var written struct{ MatchExpressions, MatchFields []Requirement }
+	err := json.Unmarshal(data, &written)
+	t.byLabel, t.byField = selector(written.MatchExpressions), selector(written.MatchFields)
+	return err
+}
+
+// Matches reports whether the selector selects a node with this name and these labels.
+func (s NodeSelector) Matches(name string, has labels.Set) bool {
+	return slices.ContainsFunc(s.NodeSelectorTerms, func(t nodeTerm) bool {
+		return (!t.byLabel.Empty() || !t.byField.Empty()) && t.byLabel.Matches(has) && t.byField.Matches(labels.Set{"metadata.name": name})
+	})
 }
 
 // Requirement is a condition on one label or field.

@@ -4,7 +4,6 @@ package kube
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +20,7 @@ type Volume struct {
 		Capacity                      struct{ Storage string }
 		ClaimRef                      struct{ Namespace, Name string }
 		Local                         struct{ Path string }
-		NodeAffinity                  struct {
-			Required struct{ NodeSelectorTerms []nodeTerm }
-		}
+		NodeAffinity                  struct{ Required NodeSelector }
 	}
 	Status struct {
 		Phase                   string
@@ -31,24 +28,16 @@ type Volume struct {
 	}
 }
 
-// nodeTerm selects the nodes that meet all of its requirements.
-type nodeTerm struct{ MatchExpressions, MatchFields []Requirement }
-
 // nodes returns the sorted names of the nodes that match the volume's affinity. all has their labels.
 func (v Volume) nodes(all map[string]labels.Set) []string {
-	found := map[string]bool{}
-	for _, term := range v.Spec.NodeAffinity.Required.NodeSelectorTerms {
-		if len(term.MatchExpressions)+len(term.MatchFields) == 0 { // which selects no node
-			continue
-		}
-		byLabel, byField := selector(term.MatchExpressions), selector(term.MatchFields)
-		for name, has := range all {
-			if byLabel.Matches(has) && byField.Matches(labels.Set{"metadata.name": name}) {
-				found[name] = true
-			}
+	var found []string
+	for name, has := range all {
+		if v.Spec.NodeAffinity.Required.Matches(name, has) {
+			found = append(found, name)
 		}
 	}
-	return slices.Sorted(maps.Keys(found))
+	slices.Sort(found)
+	return found
 }
 
 // PinnedVolume is a volume with data that only some nodes can mount.

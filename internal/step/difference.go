@@ -207,10 +207,18 @@ func (c Change) difference() string {
 	return text + hunks
 }
 
+// Refuser is a step that may know before it runs that it would fail.
+type Refuser interface {
+	Refusal(ctx context.Context, h *host.Host) string
+}
+
 // Refusal returns the error with which a step that is not done would fail, or "" if that is not known before it runs.
 func Refusal(ctx context.Context, h *host.Host, s Step) string {
 	if s, is := s.(NoObject); is {
 		return s.Reason
+	}
+	if s, is := s.(Refuser); is {
+		return s.Refusal(ctx, h)
 	}
 	if Verifies.Of(s) {
 		if err := s.Do(ctx, h); err != nil {

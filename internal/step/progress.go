@@ -18,6 +18,12 @@ type Reporter interface {
 	DoReporting(ctx context.Context, h *host.Host, report func(waitsFor string)) error
 }
 
+// Installer is a step for something that the user has named, or has to know about.
+type Installer interface {
+	// Installs names that, as in "Helm release shop/cart". Several steps may return the same text.
+	Installs() string
+}
+
 // Silently is the report function of a plain Do.
 func Silently(string) {}
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/etcdstep"
@@ -75,7 +76,7 @@ func upgradeSamples() []sample {
 			kind: "settled",
 			make: func(w world) step.Step {
 				addPod(w, "shop/cart-1", "status.conditions: [{type: Ready, status: 'False'}]")
-				return apistep.Settled{As: admin, Timeout: time.Minute}
+				return apistep.Settled{As: admin, Before: workload.Levels{"ReplicaSet shop/": {Ready: 1}}, Timeout: time.Minute}
 			},
 			fulfil: func(w world) {
 				w.API.Set("/api/v1/namespaces/shop/pods/cart-1", parse(w, "[{type: Ready, status: 'True'}]"), "status", "conditions")
@@ -151,10 +152,10 @@ func TestSettledIgnores(t *testing.T) {
 	addPod(w, "shop/alone", broken, "metadata.ownerReferences: []")
 	addPod(w, "shop/before-1", broken, "metadata.ownerReferences: [{kind: ReplicaSet, name: before, controller: true}]")
 	addPod(w, "shop/ended", "status.phase: Succeeded")
-	s := apistep.Settled{As: admin, Except: []string{"ReplicaSet shop/before"}}
+	s := apistep.Settled{As: admin, Before: workload.Levels{"Job shop/j": {Ready: 1}}}
 	done(t, w, s, true)
-	s.Except = nil
-	if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: shop/before-1 on w-1" {
+	s.Before["ReplicaSet shop/before"] = workload.Level{Ready: 1}
+	if _, err := s.Done(t.Context(), w.Host); !strings.HasPrefix(fmt.Sprint(err), "not ready: ReplicaSet shop/before (0 of 1): pod before-1: ") {
 		t.Error(err)
 	}
 }
@@ -187,12 +188,17 @@ func TestSettledWaitsForPodsThatAreNotCreated(t *testing.T) {
 		at := "/apis/apps/v1/namespaces/shop/" + resource + "/cart"
 		w.API.Add(at, "spec: {replicas: 2}\nstatus: {replicas: 1}")
 		w.API.Add(at+"-deleted", "metadata: {deletionTimestamp: '2026-03-01T12:00:00Z'}\nspec: {replicas: 2}")
-		s := apistep.Settled{As: admin}
-		if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: "+kind+" shop/cart (1 of 2 pods exist)" {
+		owned := []string{"metadata.ownerReferences: [{kind: " + kind + ", name: cart, controller: true}]", "status.conditions: [{type: Ready, status: 'True'}]"}
+		if kind == "Deployment" {
+			owned = append(owned, "metadata.ownerReferences: [{kind: ReplicaSet, name: cart-1, controller: true}]", "metadata.labels: {pod-template-hash: '1'}")
+		}
+		addPod(w, "shop/cart-a", owned...)
+		s := apistep.Settled{As: admin, Before: workload.Levels{kind + " shop/cart": {Ready: 2}, kind + " shop/cart-deleted": {Ready: 2}}}
+		if _, err := s.Done(t.Context(), w.Host); err == nil || err.Error() != "not ready: "+kind+" shop/cart (1 of 2): its other pods do not exist" {
 			t.Errorf("%s: %v", kind, err)
 		}
-		done(t, w, apistep.Settled{As: admin, Except: []string{kind + " shop/cart"}}, true)
-		w.API.Set(at, 2, "status", "replicas")
+		done(t, w, apistep.Settled{As: admin, Before: workload.Levels{kind + " shop/cart": {Ready: 1}}}, true)
+		addPod(w, "shop/cart-b", owned...)
 		done(t, w, s, true)
 	}
 }

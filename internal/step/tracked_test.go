@@ -151,17 +151,54 @@ func TestReleaseKeepsItsData(t *testing.T) {
 func TestWorkloadsAreWaitedFor(t *testing.T) {
 	for _, c := range []struct{ apiVersion, kind, fields, want string }{
 		{"apps/v1", "Deployment", "spec: {replicas: 1}\nstatus: {replicas: 1, updatedReplicas: 1, availableReplicas: 1}", "<nil>"},
-		{"apps/v1", "Deployment", "spec: {replicas: 1}\nstatus: {replicas: 2, updatedReplicas: 1, availableReplicas: 1}", "kubectl describe deployments/web -n default"},
-		{"apps/v1", "DaemonSet", "status: {desiredNumberScheduled: 2, updatedNumberScheduled: 2, numberAvailable: 1}", "wants 2 pods"},
+		{"apps/v1", "Deployment", "spec: {replicas: 1}\nstatus: {replicas: 2, updatedReplicas: 1, availableReplicas: 1}", "not within 1s: Deployment default/web (1 of 1)"},
+		{"apps/v1", "DaemonSet", "status: {desiredNumberScheduled: 2, updatedNumberScheduled: 2, numberAvailable: 1}", "DaemonSet default/web (1 of 2)"},
 		{"batch/v1", "Job", `status: {conditions: [{type: Failed, status: "True"}]}`, "has failed"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := steptest.New(t)
 			m := listed(w, c.apiVersion, c.kind, "web")
-			m.YAML += "\n" + c.fields
+			m.YAML = fmt.Sprintf("kind: %s\nmetadata: {name: web, namespace: default}\n%s", c.kind, c.fields)
 			execute(w, m)
 			if err := (manifeststep.ManifestsReady{Objects: []manifeststep.Manifest{m}, Timeout: time.Second}).Do(t.Context(), w.Host); !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%s: %v", c.fields, err)
+			}
+		})
+	}
+}
+
+func TestAWaitInVainEndsEarly(t *testing.T) {
+	const (
+		crashes     = "status: {containerStatuses: [{name: main, restartCount: 3, lastState: {terminated: {exitCode: 2}}}]}\nspec: {nodeName: w-1}"
+		pulls       = "status: {containerStatuses: [{name: main, state: {waiting: {reason: ContainerCreating}}}]}\nspec: {nodeName: w-1}"
+		unscheduled = "status: {conditions: [{type: PodScheduled, status: 'False', message: Insufficient memory}]}"
+	)
+	for _, c := range []struct {
+		pod, other, reason string
+		grows              bool
+		minutes            time.Duration
+	}{
+		{pod: crashes, reason: "exit code 2", minutes: 1},
+		{pod: crashes, other: pulls, reason: "exit code 2", minutes: 5},
+		{pod: pulls, reason: "does not start yet", minutes: 10},
+		{pod: unscheduled, reason: "Insufficient memory", minutes: 1},
+		{pod: unscheduled, reason: "Insufficient memory", grows: true, minutes: 10},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := steptest.New(t)
+			m := listed(w, "apps/v1", "DaemonSet", "web")
+			m.YAML = "kind: DaemonSet\nmetadata: {name: web, namespace: default}\nstatus: {desiredNumberScheduled: 1}"
+			execute(w, m)
+			w.API.Add(kube.Object(kube.Pods, "default", "web-1"), "metadata: {ownerReferences: [{kind: DaemonSet, name: web, controller: true}]}\n"+c.pod)
+			if c.other != "" {
+				w.API.Add(kube.Object(kube.Pods, "default", "db"), c.other)
+			}
+			var reported []string
+			begun := time.Now()
+			ready := manifeststep.ManifestsReady{Objects: []manifeststep.Manifest{m}, Timeout: 10 * time.Minute, Grows: c.grows}
+			err := ready.DoReporting(t.Context(), w.Host, func(text string) { reported = append(reported, text) })
+			if took := time.Since(begun); !strings.Contains(fmt.Sprint(err), c.reason) || !strings.Contains(reported[0], c.reason) || took/time.Minute != c.minutes {
+				t.Errorf("%+v: after %s: %v; reported %q", c, took, err, reported)
 			}
 		})
 	}

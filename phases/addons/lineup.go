@@ -34,6 +34,14 @@ func (l *lineup) identity(o objects.Object) manifeststep.Manifest {
 	return manifeststep.Manifest{As: l.c.AsAdmin(), APIVersion: o.APIVersion, Kind: o.Kind, Namespace: cmp.Or(o.Namespace, "default"), Name: o.Name}
 }
 
+// grows reports whether more nodes may join while the workloads start.
+func (l *lineup) grows() bool {
+	return len(l.c.Pools) > 0 || slices.ContainsFunc(l.c.Hosts, func(h inventory.Host) bool {
+		f, asked := l.c.Facts[h.Name]
+		return asked && h.IsNode() && !f.KubeletRuns
+	})
+}
+
 // plain returns the text of a file, decrypted if necessary. It returns "" after it has recorded why that has failed.
 func (l *lineup) plain(name, text string) string {
 	if !sops.Encrypted(text) {
@@ -84,7 +92,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 	}
 	waits := make([]step.List, len(files))
 	for i, file := range files {
-		ready := manifeststep.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout}
+		ready := manifeststep.ManifestsReady{As: l.c.AsAdmin(), File: path.Base(file.Path), Timeout: workloadTimeout, Grows: l.grows()}
 		for _, o := range contents[i] {
 			id := l.identity(o)
 			m := id
@@ -107,6 +115,7 @@ func (l *lineup) addFiles(files []inventory.Attachment) (err error) {
 
 func (l *lineup) addChart(chart inventory.Chart) {
 	s := manifeststep.Chart{As: l.c.AsAdmin(), Name: chart.Name, Namespace: chart.Namespace, Timeout: chart.Timeout, NoWait: chart.Wait != nil && !*chart.Wait}
+	s.Grows = l.grows()
 	s.LabelNamespaces = l.c.PodSecurity.LabelsNamespaces()
 	if proxy := l.c.Proxy; chart.Chart == "" {
 		s.Archive = []byte(chart.Archive.Text)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/adoptstep"
@@ -32,7 +33,8 @@ type Adoption struct {
 	// Drained are the nodes whose pods leave before their turn.
 	Drained []string
 	Drain   leave.Drain
-	// Unsettled are workloads that had pods which were not ready before; see step.Settled.
+	// Wanted are the levels of the workloads. Those in Unsettled lacked ready pods before the first run, and are not waited for.
+	Wanted    workload.Levels
 	Unsettled []string
 }
 

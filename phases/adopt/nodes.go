@@ -4,10 +4,12 @@ package adopt
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/adoptstep"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -54,7 +56,7 @@ func (p planner) nodes() []plan.Stage {
 	slices.SortStableFunc(turns, func(a, b []inventory.Host) int { return cmp.Compare(isServer(a), isServer(b)) })
 	var stages []plan.Stage
 	for _, turn := range turns {
-		s := plan.Stage{Gate: own(p.c.ControlPlane().Name, "settled-"+turn[0].Name, p.ready(), apistep.Settled{As: p.c.AsAdmin(), Except: p.Unsettled, Timeout: timeout})}
+		s := plan.Stage{Gate: own(p.c.ControlPlane().Name, "settled-"+turn[0].Name, p.ready(), apistep.Settled{As: p.c.AsAdmin(), Before: p.levels(), Timeout: timeout})}
 		for _, h := range turn {
 			s.Tasks = append(s.Tasks, p.node(h)...)
 		}
@@ -131,4 +133,11 @@ func (p planner) proxy(h inventory.Host) plan.Task {
 		t.Steps = append(slices.Clone(t.Steps), step.File{Path: mark, Mode: 0o644}, hoststep.Cleared{Mark: mark, Argv: []string{templates.BinDir + "/muster-proxier", "--clear-kube-proxy"}})
 	}
 	return t
+}
+
+// levels returns what the workloads have to reach after each turn.
+func (a Adoption) levels() workload.Levels {
+	all := maps.Clone(a.Wanted)
+	maps.DeleteFunc(all, func(name string, _ workload.Level) bool { return slices.Contains(a.Unsettled, name) })
+	return all
 }

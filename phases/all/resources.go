@@ -22,7 +22,7 @@ func setResources(wanted map[string]inventory.Resources, p plan.Plan) error {
 	for _, t := range p.Tasks {
 		for i, s := range t.Steps {
 			o, is := s.(step.Object)
-			if !is || !runsInPods(t) || !workload.MatchString(o.Path+"/"+o.Name) {
+			if !is || !runsInPods(t) || !workloadPath.MatchString(o.Path+"/"+o.Name) {
 				continue
 			}
 			known = append(known, o.Name)

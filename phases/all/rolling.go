@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/etcdstep"
@@ -30,8 +31,8 @@ type Rolling struct {
 	// Drained are the nodes whose pods leave before, and return to service afterwards.
 	Drained []string
 	Drain   leave.Drain
-	// Unsettled are workloads that had pods which were not ready before; see step.Settled.
-	Unsettled []string
+	// Levels are those of the workloads before; see apistep.Settled.
+	Levels workload.Levels
 }
 
 // RollingPhase is the name of the phase of all tasks of a rollout.
@@ -46,7 +47,7 @@ func (r Rolling) Plan(c phases.Cluster, hosts []inventory.Host) plan.Plan {
 		s := plan.Stage{Gate: plan.Task{
 			Host: c.ControlPlane().Name, Phase: RollingPhase, Part: "settled-" + turn[0].Name, Kind: plan.Settle, Steps: step.List{
 				apistep.Ready{As: c.AsAdmin(), Path: "/readyz", Timeout: rollingTimeout},
-				apistep.Settled{As: c.AsAdmin(), Except: r.Unsettled, Timeout: rollingTimeout},
+				apistep.Settled{As: c.AsAdmin(), Before: r.Levels, Timeout: rollingTimeout},
 			},
 		}}
 		for _, h := range turn {

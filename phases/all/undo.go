@@ -57,7 +57,7 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 			continue
 		}
 		api.Steps = append(api.Steps, step.Revert{Runs: runs, Target: t})
-		if m := workload.FindStringSubmatch(t.Name); m != nil && !strings.HasPrefix(m[3], addons.TargetPrefix) { // which the undo may delete
+		if m := workloadPath.FindStringSubmatch(t.Name); m != nil && !strings.HasPrefix(m[3], addons.TargetPrefix) { // which the undo may delete
 			rollouts = append(rollouts, apistep.Rollout{As: c.AsAdmin(), Namespace: m[1], DaemonSet: m[2] == "daemonsets", Name: m[3], Min: 1, Timeout: rollingTimeout})
 		}
 	}
@@ -72,5 +72,5 @@ func undoHost(c phases.Cluster, h inventory.Host, runs []string, targets []step.
 	return own, api
 }
 
-// workload matches the path of an object that runs pods.
-var workload = regexp.MustCompile(`^/apis/apps/v1/namespaces/([^/]+)/(deployments|daemonsets)/([^/ ]+)$`)
+// workloadPath matches the path of an object that runs pods.
+var workloadPath = regexp.MustCompile(`^/apis/apps/v1/namespaces/([^/]+)/(deployments|daemonsets)/([^/ ]+)$`)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/inventory"
@@ -24,8 +25,8 @@ type Upgrade struct {
 	// before: the others have no node that could take them.
 	Nodes, Drained []string
 	Drain          leave.Drain
-	// Unsettled are workloads that had pods which were not ready before; see step.Settled.
-	Unsettled []string
+	// Levels are those of the workloads before; see apistep.Settled.
+	Levels workload.Levels
 	// Older is set for the way back to an older version.
 	Older bool
 	// Silent is set if no API server answers: an upgrade that was interrupted first starts them,
@@ -225,7 +226,7 @@ func (u Upgrade) settle(c phases.Cluster, h inventory.Host, tasks []plan.Task) p
 	t := plan.Task{Host: c.ControlPlane().Name, For: h.Name, Phase: leave.MaintenancePhase, Part: "return-" + h.Name, Kind: plan.Return, Lane: nodeLane(h), Steps: step.List{
 		ready,
 		apistep.Cordon{As: as, Node: h.Name, Temporary: true},
-		apistep.Settled{As: as, Except: u.Unsettled, Timeout: 5 * time.Minute},
+		apistep.Settled{As: as, Before: u.Levels, Timeout: 5 * time.Minute},
 	}}
 	for _, other := range tasks {
 		if other.Host == h.Name && other.Lane != "" {

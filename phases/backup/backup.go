@@ -102,6 +102,9 @@ func EncodeFiles(inv inventory.Inventory) []byte {
 // the hosts that keep replicas. A host that joins changes that.
 func CopiesInventory(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == inventoryPart }
 
+// Configures reports whether a task sets up the backups of a control plane.
+func Configures(t plan.Task) bool { return t.Phase == Phase{}.Name() && t.Part == "" }
+
 // ForJoin also copies the inventory. A control plane that does not answer gets its copy later.
 func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 	_, asked := j.Facts[t.Host]

@@ -5,6 +5,7 @@ package kubelet
 import (
 	"maps"
 
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/workerpool"
@@ -25,6 +26,15 @@ func configuration(c phases.Cluster, h inventory.Host) (templates.KubeletConfig,
 		Reserved: reserved(c, h), Nodes: c.Planned(), MaxPods: c.Network.MaxPods(),
 		Fields: c.Settings.KubeletOf(h),
 	}, err
+}
+
+// Allocatable returns what the inventory leaves to the pods of a node with some capacity.
+func Allocatable(c phases.Cluster, h inventory.Host, capacity workload.Resources) (workload.Resources, error) {
+	config, err := configuration(c, h)
+	if err != nil {
+		return nil, err
+	}
+	return config.Allocatable(capacity)
 }
 
 // reserved returns what pods cannot use of a host. A kubelet that starts ends the pods that no longer fit, so the

@@ -91,16 +91,24 @@ func kernel(c phases.Cluster, h inventory.Host) (step.List, error) {
 	if !modules.NoIPVS {
 		steps = append(steps, connectionTable(c.Facts[h.Name].MemoryMiB))
 	}
+	own := hoststep.Sysctls{Values: settings.Others()}
 	for _, m := range modules.List() {
 		if probe, ok := probes[m.Name]; ok {
 			steps = append(steps, step.Module{Name: m.Name, Probe: probe})
+			own.Modules = append(own.Modules, step.Module{Name: m.Name, Probe: probe})
 		}
+	}
+	for _, name := range c.Settings.SetupOf(h).Modules {
+		own.Modules = append(own.Modules, step.Module{Name: name})
+	}
+	if len(own.Values) == 0 {
+		own.Modules = nil
 	}
 	for _, s := range settings.Settings() {
 		steps = append(steps, step.Sysctl{Key: s.Key, Value: s.Value, Optional: s.Optional})
 	}
 	// The files come last: a boot applies them, and the journal could then not record the former values.
-	return append(append(steps, hoststep.Sysctls{Values: settings.Others()}), files...), nil
+	return append(append(steps, own), files...), nil
 }
 
 // containerdUnit has the proxy for images. The cluster's own networks and names

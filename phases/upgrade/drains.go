@@ -8,81 +8,85 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step/eviction"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/phases/preflight"
 )
 
-// Workloads are the pods of a cluster, and their disruption budgets.
-type Workloads struct {
-	Pods    []eviction.Pod
-	Budgets []eviction.Budget
-	// Incomplete are workloads that lack pods.
-	Incomplete []eviction.Incomplete
-}
-
-// ReadWorkloads reads the workloads. get returns what an API server has at a path.
-func ReadWorkloads(get func(path string) ([]byte, error)) (Workloads, error) {
-	pods, err := eviction.ListPods(get, kube.Where(kube.Pods, kube.Unfinished))
-	if err != nil {
-		return Workloads{}, fmt.Errorf("list the pods: %w", err)
-	}
-	budgets, err := kube.List[eviction.Budget](get, eviction.BudgetsPath)
-	if err != nil {
-		return Workloads{}, fmt.Errorf("list the disruption budgets: %w", err)
-	}
-	incomplete, err := eviction.ListIncomplete(get)
-	return Workloads{pods, budgets, incomplete}, err
-}
-
-// Unsettled returns the workloads that lack pods or have some that are not ready, by their names.
-func (w Workloads) Unsettled() []string {
-	var names []string
-	for _, i := range w.Incomplete {
-		names = append(names, i.Workload)
-	}
-	for _, p := range w.Pods {
-		if p.Unsettled() {
-			names = append(names, p.Workload())
+// Drains returns what is in the way if some nodes are drained. A drain keeps static pods and those of DaemonSets,
+// which are not reported.
+func Drains(a workload.Account, nodes []string) []preflight.Finding {
+	byNode := make(map[string][]*workload.Pod)
+	for i, p := range a.Pods {
+		if p.Leaves() && !p.Ending() {
+			byNode[p.Spec.NodeName] = append(byNode[p.Spec.NodeName], &a.Pods[i])
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// Drains returns what is interrupted if all nodes are drained, one after another, by the name
-// of the node. A drain keeps static pods and those of DaemonSets, which are not reported.
-func (w Workloads) Drains() []preflight.Finding {
-	byNode := make(map[string][]*eviction.Pod)
-	for i, p := range w.Pods {
-		if p.Spec.NodeName != "" && p.Leaves() && !p.Ending() {
-			byNode[p.Spec.NodeName] = append(byNode[p.Spec.NodeName], &w.Pods[i])
-		}
-	}
-	budgets := make(map[string][]eviction.Budget)
-	for _, b := range w.Budgets {
-		budgets[b.Metadata.Namespace] = append(budgets[b.Metadata.Namespace], b)
-	}
-	protecting := func(p eviction.Pod) []eviction.Budget { return eviction.Protecting(budgets[p.Metadata.Namespace], p) }
-	single := w.single(protecting)
-	byCheck := make(map[string][]preflight.Finding)
-	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		for _, f := range append(refusals(node, byNode[node], protecting), losses(node, byNode[node])...) {
-			byCheck[f.Check] = append(byCheck[f.Check], f)
-		}
-		if names := single[node]; len(names) > 0 {
-			byCheck[singleReplicas.Name] = append(byCheck[singleReplicas.Name], found(singleReplicas, node, strings.Join(names, ", ")))
-		}
-	}
+	protecting := protection(a)
 	var all []preflight.Finding
-	for _, c := range Explain() {
-		all = append(all, byCheck[c.Name]...)
+	for _, node := range slices.Sorted(slices.Values(nodes)) {
+		all = append(all, refusals(node, byNode[node], protecting)...)
+		all = append(all, losses(node, byNode[node])...)
 	}
+	return byCheck(all)
+}
+
+// Outages returns the workloads that are down, or left without room, while nodes are drained. The nodes of a turn
+// are drained at the same time, and return before the next turn.
+func Outages(a workload.Account, turns [][]string) []preflight.Finding {
+	if len(turns) == 0 {
+		return nil
+	}
+	placement, single := a.Placement(), single(a)
+	var all []preflight.Finding
+	for _, nodes := range turns {
+		for _, s := range placement.Without(nodes...) {
+			check := noRoom
+			if s.Pinned {
+				check = pinnedPods
+			}
+			all = append(all, found(check, s.Node, s.String()))
+			single[s.Node] = slices.DeleteFunc(single[s.Node], func(text string) bool { return strings.HasPrefix(text, s.Workload+" ") })
+		}
+		for _, node := range nodes {
+			if names := single[node]; len(names) > 0 {
+				all = append(all, found(singleReplicas, node, strings.Join(names, ", ")))
+			}
+		}
+	}
+	return byCheck(all)
+}
+
+// Lasts reports whether a finding of Outages is about pods that stay down until their node returns.
+func Lasts(f preflight.Finding) bool { return f.Check == pinnedPods.Name || f.Check == noRoom.Name }
+
+// Crowded returns a finding if a node's kubelet would end some of its pods, as it gets new allocatable amounts.
+func Crowded(node workload.Node, pods []workload.Pod, allocatable workload.Resources) []preflight.Finding {
+	if excess := node.Excess(pods, allocatable); excess != "" {
+		return []preflight.Finding{found(podRoom, node.Metadata.Name, excess)}
+	}
+	return nil
+}
+
+func byCheck(all []preflight.Finding) []preflight.Finding {
+	checks := Explain()
+	rank := func(f preflight.Finding) int {
+		return slices.IndexFunc(checks, func(c check) bool { return c.Name == f.Check })
+	}
+	slices.SortStableFunc(all, func(a, b preflight.Finding) int { return rank(a) - rank(b) })
 	return all
 }
 
+// protection returns a function for the budgets of a pod.
+func protection(a workload.Account) func(workload.Pod) []workload.Budget {
+	budgets := make(map[string][]workload.Budget)
+	for _, b := range a.Budgets {
+		budgets[b.Metadata.Namespace] = append(budgets[b.Metadata.Namespace], b)
+	}
+	return func(p workload.Pod) []workload.Budget { return workload.Protecting(budgets[p.Metadata.Namespace], p) }
+}
+
 // refusals returns the budgets that refuse to evict a node's pods, one finding for each.
-func refusals(node string, pods []*eviction.Pod, protecting func(eviction.Pod) []eviction.Budget) []preflight.Finding {
+func refusals(node string, pods []*workload.Pod, protecting func(workload.Pod) []workload.Budget) []preflight.Finding {
 	blocking, waiting := make(map[string]bool), make(map[string]bool)
 	for _, p := range pods {
 		budgets := protecting(*p)
@@ -109,7 +113,7 @@ func refusals(node string, pods []*eviction.Pod, protecting func(eviction.Pod) [
 }
 
 // losses returns the pods of a node, and the volumes, that an eviction destroys.
-func losses(node string, pods []*eviction.Pod) []preflight.Finding {
+func losses(node string, pods []*workload.Pod) []preflight.Finding {
 	var unmanaged, data []string
 	for _, p := range pods {
 		alone, volumes := p.Loss()
@@ -135,19 +139,20 @@ func losses(node string, pods []*eviction.Pod) []preflight.Finding {
 
 // single returns the workloads whose ready pods are all on one node, and that a drain evicts
 // at the same time, by the node.
-func (w Workloads) single(protecting func(eviction.Pod) []eviction.Budget) map[string][]string {
-	ready := make(map[string][]*eviction.Pod)
-	for i, p := range w.Pods {
+func single(a workload.Account) map[string][]string {
+	protecting := protection(a)
+	ready := make(map[string][]*workload.Pod)
+	for i, p := range a.Pods {
 		if name := p.Workload(); name != "" && p.Leaves() && p.Ready() {
-			ready[name] = append(ready[name], &w.Pods[i])
+			ready[name] = append(ready[name], &a.Pods[i])
 		}
 	}
 	byNode := make(map[string][]string)
 	for _, name := range slices.Sorted(maps.Keys(ready)) {
 		pods := ready[name]
 		node := pods[0].Spec.NodeName
-		elsewhere := slices.ContainsFunc(pods, func(p *eviction.Pod) bool { return p.Spec.NodeName != node })
-		kept := slices.ContainsFunc(protecting(*pods[0]), func(b eviction.Budget) bool { return b.Status.DesiredHealthy > 0 })
+		elsewhere := slices.ContainsFunc(pods, func(p *workload.Pod) bool { return p.Spec.NodeName != node })
+		kept := slices.ContainsFunc(protecting(*pods[0]), func(b workload.Budget) bool { return b.Status.DesiredHealthy > 0 })
 		if elsewhere || kept {
 			continue
 		}

@@ -46,15 +46,28 @@ var (
 		Name: LocalData, Severity: preflight.Error, Wanted: "no pods with emptyDir volumes, which are deleted with the pod",
 		Remedy: "pass `--delete-local-data` if they are only caches; otherwise save them first",
 	}
+	pinnedPods = check{
+		Name: "pinned-pods", Severity: preflight.Warning, Wanted: "pods whose volumes other nodes can mount",
+		Remedy: "these pods are down until the node returns: choose a time when that is acceptable",
+	}
+	noRoom = check{
+		Name: "no-room", Severity: preflight.Warning, Wanted: "another node that can take each pod",
+		Remedy: "these pods are Pending until the node returns: add a node, lower the pods' requests, or choose a time when that is acceptable",
+	}
+	podRoom = check{
+		Name: "pod-room", Severity: preflight.Error, Wanted: "room for the node's pods with the kubelet's new settings",
+		Remedy: "the kubelet would end these pods: correct kubeReserved, systemReserved, evictionHard or maxPods under the inventory's key `kubelet`, " +
+			"or move the pods first with `muster maintenance HOST on`",
+	}
 	singleReplicas = check{
 		Name: "single-replicas", Severity: preflight.Warning, Wanted: "ready pods on two nodes, so that one serves while the other moves",
-		Remedy: "these workloads are down until their pods have started elsewhere, usually for a few seconds: add replicas and a disruption budget, or upgrade when downtime is acceptable",
+		Remedy: "these workloads are down until their pods have started elsewhere, usually for a few seconds: add replicas and a disruption budget, or choose a time when that is acceptable",
 	}
 )
 
 // Explain describes all checks, in the order of their findings.
 func Explain() []preflight.Explanation {
-	return []check{removedAPIs, deprecatedAPIs, blockingBudgets, waitingBudgets, unmanagedPods, localData, singleReplicas}
+	return []check{removedAPIs, deprecatedAPIs, blockingBudgets, waitingBudgets, unmanagedPods, localData, podRoom, pinnedPods, noRoom, singleReplicas}
 }
 
 // found returns a finding of a check.

@@ -3,7 +3,6 @@
 package upgrade_test
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/muster-project/muster/internal/kube/apiuse"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/testutil/golden"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/upgrade"
@@ -110,53 +110,24 @@ items:
 )
 
 func TestDrains(t *testing.T) {
-	w, err := upgrade.ReadWorkloads(func(path string) ([]byte, error) {
+	w, err := workload.Read(func(path string) ([]byte, error) {
 		switch path {
 		case "/api/v1/pods?fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed&limit=500":
 			return yaml.YAMLToJSON([]byte(pods))
 		case "/apis/policy/v1/poddisruptionbudgets?limit=500":
 			return yaml.YAMLToJSON([]byte(budgets))
-		case "/apis/apps/v1/deployments?limit=500", "/apis/apps/v1/statefulsets?limit=500":
-			return []byte("{}"), nil
 		}
-		return nil, errors.New("not found")
+		return []byte("{}"), nil
 	})
 	if err != nil || len(w.Pods) != 15 || len(w.Budgets) != 5 {
 		t.Fatalf("%d pods, %d budgets, %v", len(w.Pods), len(w.Budgets), err)
 	}
-	findings := w.Drains()
+	findings := append(upgrade.Drains(w, []string{"w-1", "w-2"}), upgrade.Outages(w, [][]string{{"w-1"}, {"w-2"}})...)
 	golden.Equal(t, "drains.golden", []byte(lines(findings)))
 	before := preflight.Errors(findings)
 	after := preflight.Errors(upgrade.Accept(findings, "local-data", "unmanaged-pods"))
 	if before != 5 || after != 3 || preflight.Errors(findings) != before {
 		t.Errorf("%d errors, %d of them are not accepted", before, after)
-	}
-}
-
-// A workload that lacks pods before an upgrade does not stop it.
-func TestUnsettledHasWorkloadsWithoutPods(t *testing.T) {
-	w, err := upgrade.ReadWorkloads(func(path string) ([]byte, error) {
-		if path == "/apis/apps/v1/deployments?limit=500" {
-			return []byte(`{"items": [{"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"replicas": 1}}]}`), nil
-		}
-		return []byte("{}"), nil
-	})
-	if got := strings.Join(w.Unsettled(), ", "); err != nil || got != "Deployment shop/cart" {
-		t.Errorf("%q, %v", got, err)
-	}
-}
-
-func TestReadWorkloadsNamesWhatIsMissing(t *testing.T) {
-	for answered, want := range map[string]string{"none": "list the pods: forbidden", "/api/v1/pods": "list the disruption budgets: forbidden"} {
-		_, err := upgrade.ReadWorkloads(func(path string) ([]byte, error) {
-			if strings.HasPrefix(path, answered) {
-				return []byte("{}"), nil
-			}
-			return nil, errors.New("forbidden")
-		})
-		if err == nil || err.Error() != want {
-			t.Errorf("got %v, want %s", err, want)
-		}
 	}
 }
 

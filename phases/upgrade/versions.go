@@ -5,7 +5,7 @@
 // interrupted while nodes are drained.
 //
 // Its functions are pure. What they need is read by package pool (APIUse) and from the API
-// (ReadWorkloads, VersionPath).
+// (workload.Read, VersionPath).
 package upgrade
 
 import (

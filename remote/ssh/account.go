@@ -24,7 +24,7 @@ type Account struct {
 
 // Account returns how another machine can log in.
 func (c *Conn) Account(ctx context.Context) (Account, error) {
-	a := Account{User: c.target.user, Port: c.target.port, HostKey: strings.TrimSpace(string(xssh.MarshalAuthorizedKey(c.main.hostKey)))}
+	a := Account{User: c.target.user, Port: c.target.port, HostKey: c.HostKey()}
 	cmd := remote.Cmd{Name: "the query for sshd's port", Argv: []string{"sh", "-c", `echo "${SSH_CONNECTION-}"`}}
 	s, err := c.start(ctx, cmd, nil) // sudo would remove the variable
 	if err != nil {
@@ -76,4 +76,9 @@ func (c *Conn) exempt(ctx context.Context, argv []string) error {
 	escaped := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`).Replace(strings.Join(argv, " "))
 	return fmt.Errorf("let another machine run a command on %s: it has no password for sudo; "+
 		"as root there run `visudo -f /etc/sudoers.d/muster` and add the line `%s ALL=(root) NOPASSWD: %s`", c.Address(), c.target.user, escaped)
+}
+
+// HostKey returns the key that the host has shown, as in "ssh-ed25519 AAAA…".
+func (c *Conn) HostKey() string {
+	return strings.TrimSpace(string(xssh.MarshalAuthorizedKey(c.main.hostKey)))
 }

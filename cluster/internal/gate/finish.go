@@ -118,6 +118,9 @@ func (g *Gate) Finish(ctx context.Context, failure error) error {
 	default:
 		states = g.takeBackFailed(ctx)
 		e.Remedy = "correct the inventory, and run `muster apply` again"
+		if len(g.Keys) > 0 {
+			e.Remedy = "correct " + prose.ShortList(g.Keys) + " in the inventory, and run `muster apply` again"
+		}
 		if slices.ContainsFunc(g.hostsWith(func(p *progress) bool { return p.passed }), func(name string) bool { return states[name] == "" }) {
 			e.Remedy += "; `muster undo` restores the hosts that still have the change"
 		}
@@ -143,14 +146,27 @@ func (g *Gate) endTrials(ctx context.Context) {
 // takeBackFailed undoes the run on the hosts that have failed and on those that were stopped in the middle of it, and
 // restores untested objects. It returns the states of these hosts.
 func (g *Gate) takeBackFailed(ctx context.Context) map[string]string {
+	unproven := g.unproven()
 	whole := func(p *progress) bool {
-		return p.verdict != nil && !p.verdict.pods || p.slots > 0 && len(p.changes) > 0
+		return p.verdict != nil && !p.verdict.pods || p.slots > 0 && len(p.changes) > 0 || unproven[p]
 	}
 	states := g.takeBack(ctx, func(p *progress) bool { return whole(p) || p.changedPods() }, func(p *progress) bool { return !whole(p) })
 	if slices.ContainsFunc(slices.Collect(maps.Values(states)), func(state string) bool { return strings.HasPrefix(state, stillFails) }) {
 		g.takeBackServers(ctx, states)
 	}
 	return states
+}
+
+// unproven returns the workers that have passed without a regular test pod, as they were full, if a change of theirs has failed elsewhere.
+func (g *Gate) unproven() map[*progress]bool {
+	all := map[*progress]bool{}
+	rejected := g.rejected()
+	for name, p := range g.hosts {
+		serves := g.has(name, inventory.ControlPlane) || g.has(name, inventory.Etcd)
+		shares := slices.ContainsFunc(rejected, func(other string) bool { return !p.lacks(g.hosts[other]) })
+		all[p] = p.passed && !serves && shares && !g.before[name].Passed(health.ProbeAdmission)
+	}
+	return all
 }
 
 // takeBack undoes the run, or only its objects, on some hosts, and returns their states.

@@ -6,6 +6,8 @@
 // passed then. After a failure a witness, which is a host without the change, is probed with it: a probe that fails on both
 // has another cause, so the run stops and nothing is taken back.
 //
+// A changed kubelet also has to keep the pods that it ran. What else happens to them is not the gate's business.
+//
 // Until a change has passed, its host stores a protocol.Trial. If the run is interrupted, the host undoes the change. Where
 // it must not or cannot, the next run tests the host against the probes in the trial.
 package gate
@@ -27,6 +29,8 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
@@ -52,6 +56,10 @@ type Config struct {
 	Hosts     Hosts
 	// Probe is health.Probe.
 	Probe func(ctx context.Context, hosts []string, peer string) (map[string]diagnose.Probes, error)
+	// API returns a reader of the cluster's objects. If it is nil, the pods of hosts are not counted.
+	API func(context.Context) kube.Get
+	// Keys are those of the inventory that have changed, as far as that is known.
+	Keys []string
 	// Keep is why nothing is taken back, and what to do instead. It is empty if changes are taken back.
 	Keep string
 	// Unconfirmed has the hosts that have kept the change of an interrupted run, with their probes from before it.
@@ -87,6 +95,8 @@ type progress struct {
 	slots   int // that it holds
 	passed  bool
 	verdict *verdict // nil unless it has failed the gate
+	// occupancy is that of its node before the change. It is nil if that is not known.
+	occupancy *workload.Occupancy
 
 	inSetup   bool       // one of its slots is for a change that can lock the operator out
 	objects   bool       // it may change CoreDNS or an add-on, which are tested at the end of the run
@@ -228,6 +238,9 @@ func (g *Gate) Enter(ctx context.Context, t plan.Task) error {
 		return err
 	}
 	host := t.About()
+	if t.Lane == plan.Workers || t.Lane == plan.ControlPlane {
+		g.recordPods(ctx, host)
+	}
 	g.mu.Lock()
 	p := g.hosts[host]
 	p.slots++

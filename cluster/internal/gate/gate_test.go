@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,9 +20,11 @@ import (
 	"github.com/muster-project/muster/internal/agent/protocol"
 	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/templates"
 )
 
 // world has 20 workers, of which the last ten are arm64, and five may be down. Each has one task that changes it.
@@ -39,6 +42,10 @@ type world struct {
 	interrupts func(w *world) bool
 	// pods replaces the tasks with one that changes CoreDNS through the first host.
 	pods bool
+	// down makes all hosts NotReady.
+	down bool
+	// node returns the allocatable pods of a host, and the status of its one pod, in JSON. It may be nil.
+	node func(w *world, host string) (pods int, status string)
 	// cancel interrupts the run.
 	cancel context.CancelFunc
 
@@ -84,7 +91,7 @@ func (w *world) probe(_ context.Context, hosts []string, _ string) (map[string]d
 	}
 	all := map[string]diagnose.Probes{}
 	for _, h := range hosts {
-		all[h] = diagnose.Probes{health.ProbeAPI: nil, health.ProbeAdmission: nil}
+		all[h] = diagnose.Probes{health.ProbeAPI: nil, health.ProbeAdmission: nil, templates.KubeletService: nil}
 		if w.full != nil && w.full(w, h) {
 			all[h][health.ProbeAdmission] = diagnose.About("", "kubelet-untested", "no room")
 		}
@@ -93,6 +100,16 @@ func (w *world) probe(_ context.Context, hosts []string, _ string) (map[string]d
 		}
 	}
 	return all, nil
+}
+
+func (w *world) get(path string) ([]byte, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	pods, status := w.node(w, regexp.MustCompile(`w-\d\d`).FindString(path))
+	if strings.HasPrefix(path, kube.Nodes) {
+		return fmt.Appendf(nil, `{"items": [{"status": {"allocatable": {"pods": %d}}}]}`, pods), nil
+	}
+	return fmt.Appendf(nil, `{"items": [{"metadata": {"name": "db"}, "status": {%s}}]}`, status), nil
 }
 
 type machine struct {
@@ -133,6 +150,13 @@ func (w *world) run(ctx context.Context) string {
 			c.Plan.Tasks[i].Phase = "control-plane"
 			c.Inventory.Hosts[i].Roles = []inventory.Role{inventory.ControlPlane}
 		}
+	}
+	if w.down {
+		c.Plan.Slots[plan.Workers] = plan.Slots{Max: 5, Down: c.Inventory.Names()}
+	}
+	if w.node != nil {
+		c.API = func(context.Context) kube.Get { return w.get }
+		c.Keys = []string{"kubelet.maxPods"}
 	}
 	if w.mixed {
 		c.Plan.Tasks[0].Lane, c.Plan.Slots[plan.ControlPlane] = plan.ControlPlane, plan.Slots{Max: 1}
@@ -285,6 +309,70 @@ func TestARepeatedRunCompletesAGoodChange(t *testing.T) {
 		w.interrupts = nil
 		if says := w.run(t.Context()); len(w.changed) != 20 || len(w.unconfirmed) > 0 || says != "<nil>" {
 			t.Errorf("changed %q, unconfirmed %v: %s", w.changed, w.unconfirmed, says)
+		}
+	})
+}
+
+const running = `"containerStatuses": [{}]`
+
+func never(*world, string) bool { return false }
+
+func TestTheKubeletHasToKeepItsPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{fails: never, node: func(w *world, host string) (int, string) {
+			if slices.Contains(w.changed, host) {
+				return 110, `"phase": "Failed", "reason": "OutOfmemory"`
+			}
+			return 110, running
+		}}
+		got := w.run(t.Context())
+		if len(w.changed) != 1 || !containsAll(got, "ended pod /db: OutOfmemory", "correct kubelet.maxPods", "taken back, and works again") {
+			t.Errorf("%q were changed: %s", w.changed, got)
+		}
+	})
+}
+
+func containsAll(text string, parts ...string) bool {
+	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
+}
+
+func TestAFullNodeIsBlamedOnlyIfItHasShrunk(t *testing.T) {
+	for after, undone := range map[int]int{110: 0, 1: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &world{fails: never, full: (*world).has, node: func(w *world, host string) (int, string) {
+				if w.has(host) {
+					return after, running
+				}
+				return 110, running
+			}}
+			if got := w.run(t.Context()); len(w.undone) != undone {
+				t.Errorf("with room for %d pods, %q were taken back: %s", after, w.undone, got)
+			}
+		})
+	}
+}
+
+func TestAWorkerWithoutATestPodIsTakenBackToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			full:  func(_ *world, host string) bool { return host == "w-00" },
+			fails: func(w *world, host string) bool { return host != "w-00" && w.has(host) },
+		}
+		if got := w.run(t.Context()); !slices.Contains(w.undone, "w-00") {
+			t.Errorf("%q were taken back: %s", w.undone, got)
+		}
+	})
+}
+
+func TestOneOfManyNodesThatAreDownGoesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		harmed := &world{down: true, fails: (*world).has}
+		if got := harmed.run(t.Context()); len(harmed.changed) != 1 || len(harmed.undone) != 1 {
+			t.Errorf("%q were changed: %s", harmed.changed, got)
+		}
+		repaired := &world{down: true, fails: func(w *world, host string) bool { return !w.has(host) }}
+		if got := repaired.run(t.Context()); len(repaired.changed) != 20 || len(repaired.undone) > 0 {
+			t.Errorf("%q were repaired: %s", repaired.changed, got)
 		}
 	})
 }

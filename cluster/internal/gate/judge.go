@@ -17,7 +17,6 @@ import (
 	"github.com/muster-project/muster/phases/controlplane"
 	"github.com/muster-project/muster/phases/coredns"
 	"github.com/muster-project/muster/phases/etcd"
-	"github.com/muster-project/muster/phases/kubelet"
 )
 
 // verdict is why a host has failed the gate.
@@ -134,7 +133,14 @@ func (g *Gate) judge(ctx context.Context, host string, timeout time.Duration, lo
 		if r.err != nil {
 			return nil, r.err
 		}
-		v := g.compare(host, r)
+		room := g.lookAtRoom(ctx, host, r.results[host])
+		if v := room.verdict(); v != nil { // which no later round would change
+			return v, context.Cause(ctx)
+		}
+		v := g.compare(host, r, room)
+		if v == nil && room.err != nil {
+			v = &verdict{findings: []*diagnose.Finding{{Says: "its pods cannot be counted: " + room.err.Error()}}}
+		}
 		login = refused != nil
 		if refused != nil {
 			v = &verdict{findings: []*diagnose.Finding{diagnose.Unreachable(refused)}}
@@ -153,7 +159,7 @@ func (g *Gate) judge(ctx context.Context, host string, timeout time.Duration, lo
 }
 
 // compare returns the verdict of one round, or nil if the host has passed.
-func (g *Gate) compare(host string, r *round) *verdict {
+func (g *Gate) compare(host string, r *round, room room) *verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now, p := r.results[host], g.hosts[host]
@@ -161,7 +167,9 @@ func (g *Gate) compare(host string, r *round) *verdict {
 	failed := slices.DeleteFunc(now.Regressions(g.before[host]), func(probe string) bool {
 		switch {
 		case probe == health.ProbeAdmission: // a node may fill up at any time
-			return !changedAPI && !p.changed(kubelet.Phase{}.Name())
+			return !room.shrunk && (!changedAPI || room.full)
+		case probe == health.ProbeWebhooks: // and the server of a webhook may fail
+			return !changedAPI
 		case g.newNetwork && health.UsesPodNetwork(probe):
 			return p.slots > 0 || probe == health.ProbePeers // pods keep their MTU until they are replaced
 		}

@@ -214,3 +214,38 @@ func TestBrowserShell(t *testing.T) {
 	b.do(chromedp.KeyEvent("exit 0\r"))
 	b.shows("The shell has ended.")
 }
+
+func TestBrowserPrefersTheNewerFact(t *testing.T) {
+	b := newBrowser(t, <-serve(t, newFake(t, "berlin", 1)).links)
+	b.shows("healthy")
+	time.Sleep(1500 * time.Millisecond) // the fake's kubelet does not run, which only a reading of its units shows
+	b.do(chromedp.Navigate(b.base + "host?cluster=berlin&host=w-1"))
+	b.shows("not well")
+	b.picture("newer-fact")
+}
+
+func TestBrowserExplainsACrash(t *testing.T) {
+	b := newBrowser(t, <-serve(t, newFake(t, "berlin", 1)).links)
+	b.do(chromedp.Navigate(b.base + "pods?cluster=berlin&q=migrate"))
+	b.await(`document.querySelector("tbody tr")?.cells[3].textContent == "5"`)
+	b.do(chromedp.Navigate(b.base + "pod?cluster=berlin&namespace=shop&name=migrate"))
+	b.shows("container schema has ended 5 times")
+	b.picture("crash")
+	b.value(`[...document.links].find((a) => a.textContent == "Log until exit code 2").click()`)
+	b.shows("previous: false")
+	b.do(chromedp.Navigate(b.base + "workloads?cluster=berlin"))
+	b.shows("Pod shop/migrate (0 of 1)")
+	b.picture("unavailable")
+}
+
+func TestBrowserKeepsAForm(t *testing.T) {
+	b := newBrowser(t, <-serve(t, newFake(t, "berlin", 1)).links)
+	b.do(chromedp.Navigate(b.base + "pods?cluster=berlin&namespace=shop+"))
+	b.shows("web-2")
+	b.do(chromedp.Navigate(b.base + "pods?cluster=berlin&host=w-9"))
+	b.shows(`has no host "w-9"`)
+	b.await(`document.querySelector("input[name=host]").value == "w-9"`)
+	b.picture("wrong-filter")
+	b.do(chromedp.Navigate(b.base + "runs?cluster=berlin&q=091500-k3x7"))
+	b.shows("muster apply")
+}

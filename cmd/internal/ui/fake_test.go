@@ -4,6 +4,7 @@ package ui_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -30,6 +31,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/inspect"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/testutil/uitest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan/history"
@@ -227,7 +229,11 @@ func (f *fake) Record(context.Context, string) ([]history.Run, error) {
 func (f *fake) API(context.Context) objects.Getter { return f }
 
 // Get returns the file in testdata/api for a kind.
-func (f *fake) Get(_ context.Context, url string) ([]byte, error) {
+func (f *fake) Get(ctx context.Context, url string) ([]byte, error) {
+	if strings.Contains(url, "metadata.name%3Dmigrate") {
+		all, err := kube.List[json.RawMessage](func(path string) ([]byte, error) { return f.Get(ctx, path) }, kube.Pods)
+		return fmt.Appendf(nil, `{"items": [%s]}`, all[2]), err
+	}
 	url, _, _ = strings.Cut(url, "?")
 	data, err := os.ReadFile("testdata/api/" + path.Base(url) + ".json")
 	if err != nil {

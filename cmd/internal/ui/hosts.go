@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/charmbracelet/x/ansi"
 
@@ -74,11 +75,16 @@ func podTest(h cluster.Host) cell {
 func hostPage(r *request) {
 	h := r.host
 	r.Title = "Host " + h.Name
+	units := source[[]inspect.Unit]{key: []string{"units", h.Name}, read: func(ctx context.Context, c Cluster) ([]inspect.Unit, error) { return c.Units(ctx, h.Name) }}
 	status().show(r, "Health", func(s *section, st cluster.Status) {
 		own := st.Only([]string{h.Name}).Hosts
 		if len(own) == 0 {
 			s.note(unknown, "The host was added to the inventory after this reading")
 			return
+		}
+		if stopped := stoppedSince(units.start(r, r.cluster, false), s.at); len(stopped) > 0 && own[0].Well() {
+			own[0].Units = stopped
+			s.note(bad, "Services have stopped since the last test. Press Read again to repeat it.")
 		}
 		s.tile("State", hostState(own[0]), roles(h))
 		s.tile("Node", node(own[0]), own[0].Version)
@@ -89,7 +95,6 @@ func hostPage(r *request) {
 		}
 		findings(s, own)
 	})
-	units := source[[]inspect.Unit]{key: []string{"units", h.Name}, read: func(ctx context.Context, c Cluster) ([]inspect.Unit, error) { return c.Units(ctx, h.Name) }}
 	units.show(r, "Services", func(s *section, all []inspect.Unit) {
 		var rows [][]cell
 		for _, u := range all {
@@ -101,6 +106,18 @@ func hostPage(r *request) {
 		r.table(s, "Unit and its log, State, Since, Restarts, Memory", worstFirst(rows), "")
 	})
 	certificates(r, h.Name, []string{h.Name})
+}
+
+// stoppedSince returns the units of a reading that do not run, if that is newer than a time.
+func stoppedSince(units result, since time.Time) []string {
+	all, _ := units.value.([]inspect.Unit)
+	var stopped []string
+	for _, u := range all {
+		if u.State != "active" && units.at.Sub(since) > time.Second {
+			stopped = append(stopped, u.Name+" "+u.State)
+		}
+	}
+	return stopped
 }
 
 func journalPage(r *request) {

@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/inspect"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/terminal"
 	"github.com/muster-project/muster/remote"
 )
@@ -28,15 +29,12 @@ func podsPage(r *request) {
 	if r.host.Name != "" {
 		query.Set("fieldSelector", "spec.nodeName="+r.host.Name)
 	}
-	list[objects.Pod](kube.In(kube.Pods, namespace), query).show(r, "Pods", func(s *section, found partial[objects.Pod]) {
+	list[workload.Pod](kube.In(kube.Pods, namespace), query).show(r, "Pods", func(s *section, found partial[workload.Pod]) {
 		var rows [][]cell
 		for _, p := range found.items {
-			m, restarts := p.Metadata, 0
-			for _, c := range p.Status.ContainerStatuses {
-				restarts += c.RestartCount
-			}
+			m := p.Metadata
 			rows = append(rows, []cell{
-				linked(m.Name, r.to("pod", "namespace", m.Namespace, "name", m.Name)), r.namespaceLink(m.Meta), podState(p), text(restarts),
+				linked(m.Name, r.to("pod", "namespace", m.Namespace, "name", m.Name)), r.namespaceLink(m.Meta), podState(p), text(p.Restarts()),
 				r.hostLink(p.Spec.NodeName), text(p.Status.PodIP), text(ago(m.CreationTimestamp, s.at)),
 			})
 		}
@@ -44,7 +42,7 @@ func podsPage(r *request) {
 	})
 }
 
-func podState(p objects.Pod) cell {
+func podState(p workload.Pod) cell {
 	switch {
 	case p.Metadata.Deleting():
 		return is(warn, "terminating")
@@ -59,7 +57,7 @@ func podState(p objects.Pod) cell {
 	case p.Starting():
 		return is(warn, "not ready")
 	}
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+	for _, c := range p.Containers() {
 		if how := containerState(c); how.State == bad {
 			return how
 		}
@@ -67,7 +65,7 @@ func podState(p objects.Pod) cell {
 	return is(bad, "not ready")
 }
 
-func containerState(c objects.Container) cell {
+func containerState(c workload.Container) cell {
 	switch waiting, exit := c.State.Waiting, c.State.Terminated; {
 	case waiting != nil && (waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing"):
 		return is(warn, waiting.Reason)
@@ -86,7 +84,7 @@ func containerState(c objects.Container) cell {
 func podPage(r *request) {
 	namespace, name := r.query.Get("namespace"), r.query.Get("name")
 	r.Title = "Pod " + namespace + "/" + name
-	list[objects.Pod](kube.In(kube.Pods, namespace), objects.Named(name)).show(r, "Containers", func(s *section, found partial[objects.Pod]) {
+	list[workload.Pod](kube.In(kube.Pods, namespace), objects.Named(name)).show(r, "Containers", func(s *section, found partial[workload.Pod]) {
 		if len(found.items) == 0 {
 			s.note(warn, "There is no such pod.")
 			return
@@ -96,15 +94,17 @@ func podPage(r *request) {
 		s.tile("Host", r.hostLink(p.Spec.NodeName), "")
 		s.tile("Address", text(p.Status.PodIP), "")
 		s.tile("Created", text(ago(p.Metadata.CreationTimestamp, s.at)), date(p.Metadata.CreationTimestamp))
-		if cause := p.NotReady(nil); cause != nil && p.Status.Phase != "Succeeded" {
+		if cause := p.NotReady(r.warnings()); cause != nil && p.Status.Phase != "Succeeded" {
 			s.finding(podState(p).State, nil, diagnose.Finding{Says: cause.Says, Remedy: cause.Remedy})
 		}
 		var rows [][]cell
-		for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		for _, c := range p.Containers() {
 			of := []string{"namespace", namespace, "name", name, "container", c.Name}
 			var before, shell cell
-			if exit := c.LastState.Terminated; exit != nil {
+			if exit := c.LastState.Terminated; exit != nil && c.Restarted() {
 				before = linked("Log until "+exit.String(), r.to("log", append(of, "previous", "true")...))
+			} else if c.Crashed() {
+				before = linked("Log until "+c.State.Terminated.String(), r.to("log", of...))
 			}
 			if c.State.Running != nil {
 				shell = linked("Shell", r.to("shell", of...))
@@ -137,7 +137,11 @@ func logPage(r *request) {
 	}
 	r.ask(filter())
 	showLog(r, []string{"log", containerName(of), strconv.FormatBool(previous)}, func(ctx context.Context, c Cluster) (string, error) {
-		return c.PodLog(ctx, of, logLines, previous)
+		log, err := c.PodLog(ctx, of, logLines, previous)
+		if previous && strings.HasPrefix(log, "unable to retrieve container logs") { // it has ended again, and the kubelet keeps one exit
+			return c.PodLog(ctx, of, logLines, false)
+		}
+		return log, err
 	})
 }
 

@@ -118,10 +118,16 @@ func (r *request) await(ctx context.Context) bool {
 // build returns a request with its view, which may be that of an error.
 func (s *server) build(p page, query url.Values, which reads) *request {
 	r := &request{server: s, path: p.path, query: query, now: time.Now(), reads: which}
-	if err := r.resolve(p); err != nil {
-		r.refuse(err)
-	} else {
+	for key := range query {
+		query.Set(key, strings.TrimSpace(query.Get(key)))
+	}
+	switch err := r.resolve(p); {
+	case err == nil:
 		p.build(r)
+	case len(p.needs) == 0 && r.Tabs != nil: // only a field of the form is wrong
+		r.refuseWithForm(p, err)
+	default:
+		r.refuse(err)
 	}
 	r.Pending = len(r.pending) > 0
 	return r
@@ -168,6 +174,14 @@ func (r *request) resolve(p page) (err error) {
 // refuse makes the view that of an error.
 func (r *request) refuse(err error) {
 	r.Title, r.status = "This page cannot be shown", http.StatusNotFound
+	r.section("Reason").note(bad, "", errorLines(err)...)
+}
+
+// refuseWithForm is refuse with the form of a page, so that it can be corrected. It reads nothing.
+func (r *request) refuseWithForm(p page, err error) {
+	r.reads = readNone
+	p.build(r)
+	r.Sections, r.pending, r.status = nil, nil, http.StatusNotFound
 	r.section("Reason").note(bad, "", errorLines(err)...)
 }
 

@@ -41,9 +41,10 @@ func runsPage(r *request) {
 		for _, run := range found.items {
 			rows = append(rows, []cell{
 				linked(date(run.Begun), r.to("run", "id", run.ID)), outcome(run), text(run.Operator), text(seconds(run.Seconds)), text(len(run.Hosts)), text(run.Changed), prose(run.Command),
+				text(run.ID),
 			})
 		}
-		r.table(s, "Begun, Outcome, Operator, Took, Hosts changed, Changes, Command", rows, found.warn(s, "The hosts have no record of a run."))
+		r.table(s, "Begun, Outcome, Operator, Took, Hosts changed, Changes, Command, ID", rows, found.warn(s, "The hosts have no record of a run."))
 	})
 }
 

@@ -180,6 +180,9 @@ func overviewPage(r *request) {
 			s.note(warn, "The cluster has hosts that the inventory does not have: "+words.ShortList(st.Unlisted))
 		}
 		findings(s, st.Hosts)
+		if st.Workloads != nil {
+			unavailable(s, *st.Workloads)
+		}
 		var rows [][]cell
 		for _, a := range st.APIServers {
 			rows = append(rows, []cell{r.hostLink(a.Host), text(a.Address), apiState(a), readyOn(a), prose(a.Reason)})

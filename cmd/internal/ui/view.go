@@ -293,7 +293,7 @@ func size[T int64 | uint64](bytes T) cell {
 	if bytes <= 0 {
 		return cell{}
 	}
-	return text(humanize.IBytes(uint64(bytes)))
+	return text(words.Bytes(int64(bytes)))
 }
 
 // share returns "2 of 3", which is good if that is all.

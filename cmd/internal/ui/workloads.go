@@ -14,8 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/remote/ssh"
 )
 
@@ -69,8 +72,8 @@ func (r *request) namespaceLink(m kube.Meta) cell {
 	return linked(m.Namespace, r.to(r.path, "namespace", m.Namespace))
 }
 
-// workload has the used fields of all kinds of controllers of pods.
-type workload struct {
+// controller has the used fields of all kinds of controllers of pods.
+type controller struct {
 	Metadata kube.Meta
 	Spec     struct {
 		Replicas int
@@ -87,10 +90,12 @@ type workload struct {
 	}
 }
 
-func (w workload) replicas() cell { return share(w.Status.ReadyReplicas, w.Spec.Replicas) }
-func (w workload) daemons() cell  { return share(w.Status.NumberReady, w.Status.DesiredNumberScheduled) }
+func (w controller) replicas() cell { return share(w.Status.ReadyReplicas, w.Spec.Replicas) }
+func (w controller) daemons() cell {
+	return share(w.Status.NumberReady, w.Status.DesiredNumberScheduled)
+}
 
-func (w workload) job() cell {
+func (w controller) job() cell {
 	switch {
 	case w.Status.Conditions.Of("Failed").Status == "True":
 		return is(bad, "failed")
@@ -102,26 +107,43 @@ func (w workload) job() cell {
 	return text("not complete yet")
 }
 
-func (w workload) schedule() cell {
+func (w controller) schedule() cell {
 	if w.Spec.Suspend {
 		return is(warn, "suspended")
 	}
 	return text(w.Spec.Schedule)
 }
 
+// unavailable adds how many workloads are available, and why the first others are not.
+func unavailable(s *section, w workload.Summary) {
+	available := share(w.Total-w.Unavailable, w.Total)
+	if w.Unavailable > 0 {
+		available.State = warn
+	}
+	s.tile("Workloads available", available, "")
+	for _, p := range w.Problems {
+		s.finding(warn, nil, diagnose.Finding{Says: p.String(), Remedy: p.Remedy})
+	}
+}
+
 func workloadsPage(r *request) {
 	namespace := r.askNamespace()
+	summary := source[workload.Summary]{key: []string{"summary"}, read: func(ctx context.Context, c Cluster) (workload.Summary, error) {
+		api := c.API(ctx)
+		return workload.Summarize(func(path string) ([]byte, error) { return api.Get(ctx, path) }, step.FieldManager)
+	}}
+	summary.show(r, "Your workloads in all namespaces", unavailable)
 	for _, kind := range []struct {
 		name, collection, column string
-		state                    func(workload) cell
+		state                    func(controller) cell
 	}{
-		{"Deployments", kube.Deployments, "Ready", workload.replicas},
-		{"StatefulSets", kube.StatefulSets, "Ready", workload.replicas},
-		{"DaemonSets", kube.DaemonSets, "Ready", workload.daemons},
-		{"Jobs", kube.Jobs, "State", workload.job},
-		{"CronJobs", kube.CronJobs, "Schedule", workload.schedule},
+		{"Deployments", kube.Deployments, "Ready", controller.replicas},
+		{"StatefulSets", kube.StatefulSets, "Ready", controller.replicas},
+		{"DaemonSets", kube.DaemonSets, "Ready", controller.daemons},
+		{"Jobs", kube.Jobs, "State", controller.job},
+		{"CronJobs", kube.CronJobs, "Schedule", controller.schedule},
 	} {
-		list[workload](kube.In(kind.collection, namespace), nil).show(r, kind.name, func(s *section, found partial[workload]) {
+		list[controller](kube.In(kind.collection, namespace), nil).show(r, kind.name, func(s *section, found partial[controller]) {
 			var rows [][]cell
 			for _, w := range found.items {
 				name := text(w.Metadata.Name)
@@ -156,14 +178,28 @@ func (e event) last() time.Time {
 	return cmp.Or(e.Series.LastObservedTime, e.LastTimestamp, e.EventTime, e.Metadata.CreationTimestamp)
 }
 
-func eventsPage(r *request) { events(r, r.askNamespace(), nil) }
+func eventsPage(r *request) { showEvents(r, events(r.askNamespace(), nil)) }
 
 // eventsOf adds the events of the object that the request names.
-func eventsOf(r *request, kind string) {
-	events(r, r.query.Get("namespace"), url.Values{"fieldSelector": {"involvedObject.kind=" + kind + ",involvedObject.name=" + r.query.Get("name")}})
+func eventsOf(r *request, kind string) { showEvents(r, r.objectEvents(kind)) }
+
+func (r *request) objectEvents(kind string) source[partial[event]] {
+	return events(r.query.Get("namespace"), url.Values{"fieldSelector": {"involvedObject.kind=" + kind + ",involvedObject.name=" + r.query.Get("name")}})
 }
 
-func events(r *request, namespace string, query url.Values) {
+// warnings returns those about the pod that the request names, as far as they have been read. The last one is at the end.
+func (r *request) warnings() []string {
+	found, _ := r.objectEvents("Pod").start(r, r.cluster, false).value.(partial[event])
+	var all []string
+	for _, e := range slices.Backward(found.items) {
+		if e.Type == "Warning" {
+			all = append(all, e.Reason+": "+e.Message)
+		}
+	}
+	return all
+}
+
+func events(namespace string, query url.Values) source[partial[event]] {
 	all := list[event](kube.In(kube.Events, namespace), query)
 	read := all.read
 	all.read = func(ctx context.Context, c Cluster) (partial[event], error) {
@@ -174,6 +210,10 @@ func events(r *request, namespace string, query url.Values) {
 		slices.SortStableFunc(found.items, func(a, b event) int { return b.last().Compare(a.last()) })
 		return found, err
 	}
+	return all
+}
+
+func showEvents(r *request, all source[partial[event]]) {
 	all.show(r, "Events", func(s *section, found partial[event]) {
 		var rows [][]cell
 		for _, e := range found.items {

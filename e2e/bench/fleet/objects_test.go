@@ -63,6 +63,8 @@ func BenchmarkManyObjects(b *testing.B) {
 
 func BenchmarkStatusOfAThousand(b *testing.B) {
 	o, f := installed(b, 1000)
+	const pods = 30_000
+	f.More = map[string]kube.Get{kube.Pods: kubetest.Pods(pods, 4000), kube.Deployments: kubetest.Deployments(pods / 5)}
 	for b.Loop() {
 		created, since, most := f.Counts().TestPods, time.Now(), 0.0
 		stop := poll.Every(time.Second, func() {

@@ -121,8 +121,8 @@ type Request struct {
 	Ranges      []inventory.AddressRange `json:",omitempty"`
 	Count       int                      `json:",omitempty"` // of test pods
 	Reserved    connectivity.Reservation `json:",omitempty"`
-	// StartTimeout is how long OpPodCreate waits for the pod.
-	StartTimeout time.Duration `json:",omitempty"`
+	// Timeout is how long OpPodCreate waits for the pod, and how long OpExamine, OpWork and OpPodReach test. 0 is as long as they need.
+	Timeout time.Duration `json:",omitempty"`
 	// Peer limits OpPod to the pod's network.
 	Peer bool             `json:",omitempty"`
 	As   kube.Credentials `json:",omitzero"`

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/diagnosetest"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/step/hoststep"
@@ -61,7 +62,7 @@ func rows() []row {
 		}},
 		{fault: "workload-not-ready", find: func(w *world) *diagnose.Finding {
 			w.API.Put("/apis/apps/v1/deployments", `{"items": [{"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"replicas": 2}, "status": {"replicas": 1}}]}`)
-			return w.wait(apistep.Settled{As: w.as, Timeout: time.Minute})
+			return w.wait(apistep.Settled{As: w.as, Before: workload.Levels{"Deployment shop/cart": {Ready: 2}}, Timeout: time.Minute})
 		}},
 		{fault: "certificates-end", find: func(*world) *diagnose.Finding {
 			end := time.Date(2027, 12, 20, 9, 0, 0, 0, time.UTC)

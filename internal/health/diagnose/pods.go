@@ -11,15 +11,15 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // podsOf returns the pods of a Deployment.
-func (h prober) podsOf(ctx context.Context, as kube.Credentials, namespace, deployment string) ([]objects.Pod, error) {
-	var pods []objects.Pod
-	err := kube.Each(kube.Reader(ctx, h.API, as), kube.In(kube.Pods, namespace), func(p objects.Pod) {
+func (h prober) podsOf(ctx context.Context, as kube.Credentials, namespace, deployment string) ([]workload.Pod, error) {
+	var pods []workload.Pod
+	err := kube.Each(kube.Reader(ctx, h.API, as), kube.In(kube.Pods, namespace), func(p workload.Pod) {
 		if strings.HasPrefix(p.Metadata.Name, deployment+"-") {
 			pods = append(pods, p)
 		}
@@ -55,7 +55,7 @@ func (h prober) pods(as kube.Credentials, namespace, deployment string) link {
 }
 
 // crashing returns the log of a container that fails repeatedly.
-func (h prober) crashing(ctx context.Context, as kube.Credentials, p objects.Pod, c objects.Container) *Finding {
+func (h prober) crashing(ctx context.Context, as kube.Credentials, p workload.Pod, c workload.Container) *Finding {
 	log := h.podLog(ctx, as, p, c)
 	where := fmt.Sprintf("%s on %s", p.Metadata.Name, p.Spec.NodeName)
 	if mentions(log, "plugin/loop") != "" {
@@ -64,14 +64,14 @@ func (h prober) crashing(ctx context.Context, as kube.Credentials, p objects.Pod
 	if mentions(log, noSpace) != "" {
 		return found(fault.DiskFull, where+" ended: "+noSpace, log...)
 	}
-	return found(fault.PodCrashing, fmt.Sprintf("%s ended %s", where, objects.Times(max(c.RestartCount, 1))), log...)
+	return found(fault.PodCrashing, fmt.Sprintf("%s ended %s", where, workload.Times(max(c.RestartCount, 1))), log...)
 }
 
 // podLog reads a container's log from the API, of the previous run if that
 // failed, or from the files on this host.
-func (h prober) podLog(ctx context.Context, as kube.Credentials, p objects.Pod, c objects.Container) []string {
+func (h prober) podLog(ctx context.Context, as kube.Credentials, p workload.Pod, c workload.Container) []string {
 	query := url.Values{"container": {c.Name}, "tailLines": {"50"}}
-	if c.State.Terminated == nil {
+	if c.Restarted() {
 		query.Set("previous", "true")
 	}
 	body, err := h.API.Call(ctx, as, kube.Call{
@@ -102,7 +102,7 @@ func criLog(data string) string {
 
 // waiting returns why a pod has not started. It reads its events first, because
 // only they have containerd's message.
-func (h prober) waiting(ctx context.Context, as kube.Credentials, p objects.Pod) *Finding {
+func (h prober) waiting(ctx context.Context, as kube.Credentials, p workload.Pod) *Finding {
 	var says []string
 	for _, c := range p.Status.ContainerStatuses {
 		if w := c.State.Waiting; w != nil {
@@ -127,7 +127,7 @@ func (h prober) waiting(ctx context.Context, as kube.Credentials, p objects.Pod)
 }
 
 // events returns the last warnings about a pod.
-func (h prober) events(ctx context.Context, as kube.Credentials, p objects.Pod) []string {
+func (h prober) events(ctx context.Context, as kube.Credentials, p workload.Pod) []string {
 	path := kube.Where(kube.In(kube.Events, p.Metadata.Namespace), "type=Warning,involvedObject.name="+p.Metadata.Name)
 	events, err := kube.List[struct{ Reason, Message string }](kube.Reader(ctx, h.API, as), path)
 	if err != nil {

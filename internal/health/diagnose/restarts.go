@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -60,7 +60,7 @@ var failedWith = regexp.MustCompile(`Failed with result '([a-z-]+)'`)
 func Restarted(ctx context.Context, on *host.Host, unit string, times int) string {
 	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
-	text := fmt.Sprintf("systemd has restarted %s %s", unit, objects.Times(times))
+	text := fmt.Sprintf("systemd has restarted %s %s", unit, workload.Times(times))
 	// The count is of use without a log, too.
 	manager, _ := on.Exec.Run(ctx, nil, "journalctl", "_PID=1", "UNIT="+unit, "-n", "20", "-o", "cat", "--no-pager")
 	if results := failedWith.FindAllSubmatch(manager, -1); len(results) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/templates"
 )
@@ -51,17 +52,7 @@ func (h prober) conditions(n apistep.NodeReady) link {
 }
 
 // Node has the used fields of a Node.
-type Node struct {
-	Metadata kube.Meta
-	Spec     struct {
-		Unschedulable bool
-		Taints        []struct{ Key, Effect string }
-	}
-	Status struct {
-		NodeInfo   struct{ KubeletVersion string }
-		Conditions kube.Conditions
-	}
-}
+type Node workload.Node
 
 // Ready reports whether the node is ready.
 func (n Node) Ready() bool { return n.Status.Conditions.True("Ready") }
@@ -93,7 +84,7 @@ func (n Node) Lost() *Finding {
 func (n Node) outOfService() bool { return n.hasTaint("node.kubernetes.io/out-of-service") }
 
 func (n Node) hasTaint(key string) bool {
-	return slices.ContainsFunc(n.Spec.Taints, func(t struct{ Key, Effect string }) bool { return t.Key == key })
+	return slices.ContainsFunc(n.Spec.Taints, func(t workload.Taint) bool { return t.Key == key })
 }
 
 // Finding returns why a node gets no new pods, or nil.

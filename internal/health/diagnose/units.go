@@ -38,12 +38,21 @@ func (h prober) unit(name string) link {
 		if state.Active {
 			return nil
 		}
+		if state.Sub == "dead" && h.stopped(ctx, name) {
+			return About(name, fault.UnitDown, name+" does not run (dead): it was stopped, and has not failed")
+		}
 		log := h.log(ctx, name)
 		if full := mentions(log, noSpace); full != "" {
 			return found(fault.DiskFull, fmt.Sprintf("%s does not run (%s): %s", name, state.Sub, noSpace), log...)
 		}
 		return About(name, fault.UnitDown, fmt.Sprintf("%s does not run (%s)", name, state.Sub), log...)
 	}
+}
+
+// stopped reports whether a unit was stopped on request, so that its log does not have the reason.
+func (h prober) stopped(ctx context.Context, name string) bool {
+	out, _ := h.Exec.Run(ctx, nil, "journalctl", "-u", name, "-n", "3", "-o", "cat", "--no-pager") // otherwise log reports the error
+	return strings.Contains("\n"+string(out), "\nStopped ") && !strings.Contains(string(out), "Failed with result")
 }
 
 // proxy returns the unit of the service proxy that the host has.

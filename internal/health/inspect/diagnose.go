@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/stuck"
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
@@ -79,15 +80,15 @@ func DiagnoseService(ctx context.Context, inv inventory.Inventory, hosts diagnos
 }
 
 // runningPod returns a pod that is on a node.
-func runningPod(ctx context.Context, from objects.Getter, namespace, name string) (objects.Pod, error) {
-	pods, err := objects.List[objects.Pod](ctx, from, kube.In(kube.Pods, namespace), objects.Named(name))
+func runningPod(ctx context.Context, from objects.Getter, namespace, name string) (workload.Pod, error) {
+	pods, err := objects.List[workload.Pod](ctx, from, kube.In(kube.Pods, namespace), objects.Named(name))
 	switch {
 	case err != nil:
-		return objects.Pod{}, err
+		return workload.Pod{}, err
 	case len(pods) == 0:
-		return objects.Pod{}, fmt.Errorf("namespace %s has no pod %s: `kubectl get pods -A` lists all", namespace, name)
+		return workload.Pod{}, fmt.Errorf("namespace %s has no pod %s: `kubectl get pods -A` lists all", namespace, name)
 	case pods[0].Spec.NodeName == "":
-		return objects.Pod{}, fmt.Errorf("pod %s/%s is not scheduled: `muster diagnose stuck %s` shows why", namespace, name, namespace)
+		return workload.Pod{}, fmt.Errorf("pod %s/%s is not scheduled: `muster diagnose stuck %s` shows why", namespace, name, namespace)
 	}
 	return pods[0], nil
 }

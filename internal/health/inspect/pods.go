@@ -68,6 +68,10 @@ func (c *Cluster) Shell(ctx context.Context, in Container, size remote.Size) (re
 	exec := func(script string, flags ...string) []string {
 		return query.KubectlCommand(c.Inventory, slices.Concat([]string{"exec"}, flags, []string{"--namespace=" + in.Namespace, "--container=" + in.Name, "pod/" + in.Pod, "--", "sh", "-c", script, mark})...)
 	}
+	_, err = link.Run(ctx, remote.Cmd{Name: "kubectl exec", Argv: exec("true")})
+	if err != nil && strings.Contains(err.Error(), "executable file not found") {
+		return nil, fmt.Errorf("the container's image has no sh: `kubectl -n %s debug -it %s --target=%s --image=IMAGE` adds a container with one", in.Namespace, in.Pod, in.Name)
+	}
 	session, err := link.Start(ctx, remote.Cmd{Name: "kubectl exec", Argv: exec(bestShell, "--stdin", "--tty"), Terminal: size})
 	if err != nil {
 		return nil, err
@@ -124,6 +128,8 @@ func (c *Cluster) Explain(ctx context.Context, node, namespace, name string) (st
 	switch {
 	case err != nil:
 		return "", wrap(err)
+	case answer.StatusCode == http.StatusNotFound:
+		return "The proxier forwards nothing for this Service. That is right if it is headless, or of type ExternalName.", nil
 	case answer.StatusCode != http.StatusOK:
 		return "", wrap(fmt.Errorf("%s: %.200s", answer.Status, strings.TrimSpace(string(text))))
 	}

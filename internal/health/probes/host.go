@@ -43,8 +43,13 @@ func disks(h *host.Host, present []units.Service) *diagnose.Finding {
 			}
 			return f
 		}
-		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree || stat.Files > 0 && stat.Ffree == 0 {
+		if stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFree {
 			return diagnose.About(dir, fault.DiskFull, "the file system that holds "+dir+" is full")
+		}
+		if stat.Files > 0 && stat.Ffree == 0 {
+			f := diagnose.About(dir, fault.DiskFull, "the file system that holds "+dir+" is full: it has no inodes left")
+			f.Remedy = "delete files that are not needed: `df -i " + dir + "` on HOST counts the inodes, and `du --inodes -x / | sort -n | tail` finds the directories with the most"
+			return f
 		}
 	}
 	return nil

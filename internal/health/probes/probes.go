@@ -22,22 +22,31 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// timeout is how long a service on the same host may take to pass.
+// timeout is how long a service on the same host may take to pass, unless the caller has less time.
 const timeout = 15 * time.Second
 
-// Run runs all probes at the same time.
+// dialTime is how long the kernel may take to accept or refuse a connection on the same host.
+const dialTime = 2 * time.Second
+
+// Run runs all probes at the same time. With a deadline, it ends them early enough to explain a failure.
 func Run(ctx context.Context, h *host.Host) diagnose.Probes {
+	probing := ctx
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		probing, cancel = context.WithDeadline(ctx, deadline.Add(-dialTime-time.Second/2))
+		defer cancel()
+	}
 	present := installed(h)
 	findings := make([]*diagnose.Finding, len(present))
 	var all sync.WaitGroup
 	for i, s := range present {
-		all.Go(func() { findings[i] = probeUnit(ctx, h, s.Unit) })
+		all.Go(func() { findings[i] = probeUnit(ctx, probing, h, s.Unit) })
 	}
 	results := diagnose.Probes{"disks": disks(h, present), "conntrack": conntrack(h), "upstream": upstream(h)}
 	if stray, err := hoststep.StrayPods(h); err == nil {
 		results["addresses"] = diagnose.Stray(stray)
 	}
-	if node, err := readNode(ctx, h); err == nil {
+	if node, err := readNode(probing, h); err == nil {
 		node.Spec.Unschedulable = false // which is a decision
 		results["node"] = node.Finding()
 	} else if f := refusedNode(h, err); f != nil {
@@ -81,8 +90,9 @@ func StartAtBoot(ctx context.Context, h *host.Host) bool {
 	return true
 }
 
-func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding {
-	limited, cancel := context.WithTimeout(ctx, timeout)
+// probeUnit ends the probe with probing, and reads its evidence with ctx.
+func probeUnit(ctx, probing context.Context, h *host.Host, unit string) *diagnose.Finding {
+	limited, cancel := context.WithTimeout(probing, timeout)
 	defer cancel()
 	if f := cmp.Or(diagnose.Unit(limited, h, unit), frozen(h, unit)); f != nil {
 		return f
@@ -110,8 +120,9 @@ func retryPeriod(h *host.Host, unit string) time.Duration {
 
 // repeat returns the last error that the end of ctx has not caused.
 func repeat(ctx context.Context, h *host.Host, try attempt, period time.Duration) error {
-	last := fmt.Errorf("no answer within %s", timeout)
 	begun := time.Now()
+	deadline, _ := ctx.Deadline() // all callers set one
+	last := fmt.Errorf("no answer within %s", deadline.Sub(begun).Round(time.Second))
 	for {
 		err := try(ctx, h)
 		if err == nil {
@@ -133,7 +144,7 @@ func blocked(ctx context.Context, h *host.Host, s units.Service) *diagnose.Findi
 		if p.Network != "tcp" || p.Wanted != nil {
 			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, 3*time.Second)
+		limited, cancel := context.WithTimeout(ctx, dialTime)
 		conn, err := h.Net().Dial(limited, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
 		cancel()
 		if err == nil {

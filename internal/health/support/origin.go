@@ -10,8 +10,8 @@ import (
 	"github.com/muster-project/muster/addons"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/objects"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
-	"github.com/muster-project/muster/internal/step/eviction"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 )
@@ -23,7 +23,7 @@ type Origins struct {
 	network map[reference]bool
 	// own has the objects that muster has created, and the pods of its workloads.
 	own map[reference]bool
-	// workloads has muster's workloads, as eviction.Pod.Workload names them.
+	// workloads has muster's workloads, as workload.Pod.Workload names them.
 	workloads map[string]bool
 	pods      map[string][]string // muster's own, by node
 }
@@ -92,7 +92,7 @@ func (o *Origins) isOwn(kind string, item []byte) (bool, error) {
 }
 
 func (o *Origins) notePod(item []byte) error {
-	var pod eviction.Pod
+	var pod workload.Pod
 	if err := json.Unmarshal(item, &pod); err != nil {
 		return err
 	}

@@ -21,6 +21,14 @@ func Pods(count, annotation int) kube.Get {
 	})
 }
 
+// Deployments serves those of Pods.
+func Deployments(count int) kube.Get {
+	return Collection(kube.Deployments, count, func(i int) string {
+		return fmt.Sprintf(`{"metadata": {"namespace": "team-%d", "name": "app-%d"}, "spec": {"replicas": 5, "selector": {"matchLabels": {"app": "app-%[2]d"}}},
+"status": {"replicas": 5, "updatedReplicas": 5, "availableReplicas": 5}}`, i/100, i)
+	})
+}
+
 // Budgets serves a disruption budget for each Deployment of Pods.
 func Budgets(count int) kube.Get {
 	return Collection(kube.Budgets, count, func(i int) string {

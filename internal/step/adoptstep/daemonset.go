@@ -12,9 +12,9 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
-	"github.com/muster-project/muster/internal/step/eviction"
 )
 
 // releasedLabel is on nodes that released DaemonSets have no pods on.
@@ -167,7 +167,7 @@ func (n NoDaemonSetPod) Within() time.Duration { return n.Timeout }
 
 // Done lists the pods of the node once.
 func (n NoDaemonSetPod) Done(ctx context.Context, h *host.Host) (bool, error) {
-	pods, err := eviction.ListPods(kube.Reader(ctx, h.API, n.As), kube.PodsOn(n.Node))
+	pods, err := workload.ListPods(kube.Reader(ctx, h.API, n.As), kube.PodsOn(n.Node))
 	if err != nil {
 		return false, err
 	}

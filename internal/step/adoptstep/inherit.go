@@ -25,7 +25,7 @@ import (
 // exists already: a reset would otherwise restore some of these files, and start a kubelet with them.
 type Inherit struct {
 	Directories, Units []string
-	// Unsettled are those of Settled.Except. The mark keeps them, one a line: a later run must not except what
+	// Unsettled are workloads that are not waited for. The mark keeps them, one a line: a later run must not add what
 	// the adoption has broken.
 	Unsettled []string `json:",omitempty"`
 }

@@ -18,9 +18,9 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
-	"github.com/muster-project/muster/internal/step/eviction"
 )
 
 // Drain drains a node as kubectl drain does: it evicts every pod, which respects
@@ -66,12 +66,12 @@ func (d Drain) Restarts(ctx context.Context, h *host.Host, _ []step.Touch) (bool
 }
 
 // left lists the pods that the node must lose to be drained.
-func (d Drain) left(ctx context.Context, h *host.Host) ([]eviction.Pod, error) {
-	pods, err := eviction.ListPods(kube.Reader(ctx, h.API, d.As), kube.PodsOn(d.Node))
+func (d Drain) left(ctx context.Context, h *host.Host) ([]workload.Pod, error) {
+	pods, err := workload.ListPods(kube.Reader(ctx, h.API, d.As), kube.PodsOn(d.Node))
 	if err != nil {
 		return nil, err
 	}
-	var left []eviction.Pod
+	var left []workload.Pod
 	for _, p := range pods {
 		if p.Leaves() {
 			left = append(left, p)
@@ -126,7 +126,7 @@ type drainer struct {
 // refusal is the API server's error for an eviction.
 type refusal struct {
 	answer  error
-	budgets []eviction.Budget
+	budgets []workload.Budget
 }
 
 func (r refusal) String() string {
@@ -140,7 +140,7 @@ func (r refusal) String() string {
 }
 
 // queue returns the name of the budget for which the pod waits together with others.
-func (r refusal) queue(p eviction.Pod) string {
+func (r refusal) queue(p workload.Pod) string {
 	if len(r.budgets) == 1 {
 		return r.budgets[0].String()
 	}
@@ -195,7 +195,7 @@ func passing(err error) bool {
 }
 
 // loss describes what an eviction would destroy. It returns "" if that is nothing.
-func (d Drain) loss(p eviction.Pod) string {
+func (d Drain) loss(p workload.Pod) string {
 	unmanaged, data := p.Loss()
 	switch {
 	case unmanaged && !d.DeleteUnmanaged:
@@ -207,7 +207,7 @@ func (d Drain) loss(p eviction.Pod) string {
 }
 
 // Refusal returns an error if the eviction of some pods would destroy data or a pod without a controller, and is not allowed to.
-func (d Drain) Refusal(left []eviction.Pod) error {
+func (d Drain) Refusal(left []workload.Pod) error {
 	var all []string
 	for _, p := range left {
 		if loss := d.loss(p); loss != "" {
@@ -218,7 +218,7 @@ func (d Drain) Refusal(left []eviction.Pod) error {
 		return nil
 	}
 	return fmt.Errorf("pods would be lost: %s: save what is needed and delete them, or annotate them with %s, or pass --delete-local-data and --delete-unmanaged to give them up",
-		strings.Join(all, "; "), eviction.Safe)
+		strings.Join(all, "; "), workload.Safe)
 }
 
 // evictAgain is the pause after which an eviction that a budget has refused is repeated.
@@ -227,8 +227,8 @@ const evictAgain = time.Second
 // turn returns the pods to evict next. Of the pods that a budget has refused, it
 // returns only one per second: for a budget of a hundred pods that allows one
 // disruption, each round would otherwise send a hundred requests.
-func (r drainer) turn(left []eviction.Pod) []eviction.Pod {
-	var next []eviction.Pod
+func (r drainer) turn(left []workload.Pod) []workload.Pod {
+	var next []workload.Pod
 	for _, p := range left {
 		if p.Ending() {
 			delete(r.refused, p.Metadata.UID)
@@ -250,7 +250,7 @@ func (r drainer) turn(left []eviction.Pod) []eviction.Pod {
 // full node to drain in the time of its slowest pod, and little load for an API server.
 const evictAtOnce = 10
 
-func (r drainer) evict(ctx context.Context, pods []eviction.Pod) {
+func (r drainer) evict(ctx context.Context, pods []workload.Pod) {
 	answers := make([]error, len(pods))
 	var group errgroup.Group
 	group.SetLimit(evictAtOnce)
@@ -265,8 +265,8 @@ func (r drainer) evict(ctx context.Context, pods []eviction.Pod) {
 }
 
 // note records the refusals, with the budgets that caused them.
-func (r drainer) note(ctx context.Context, pods []eviction.Pod, answers []error) {
-	var budgets []eviction.Budget
+func (r drainer) note(ctx context.Context, pods []workload.Pod, answers []error) {
+	var budgets []workload.Budget
 	if slices.ContainsFunc(answers, func(err error) bool { return err != nil }) {
 		budgets, _ = r.budgets(ctx, r.host) // without them the API server's errors are reported
 	}
@@ -274,14 +274,14 @@ func (r drainer) note(ctx context.Context, pods []eviction.Pod, answers []error)
 		if answers[i] == nil {
 			delete(r.refused, p.Metadata.UID)
 		} else {
-			r.refused[p.Metadata.UID] = refusal{answers[i], eviction.Protecting(budgets, p)}
+			r.refused[p.Metadata.UID] = refusal{answers[i], workload.Protecting(budgets, p)}
 		}
 	}
 }
 
 // evictOne requests one eviction.
-func (r drainer) evictOne(ctx context.Context, p eviction.Pod) error {
-	answer, err := r.host.API.Call(ctx, r.As, kube.Evict(p.Metadata))
+func (r drainer) evictOne(ctx context.Context, p workload.Pod) error {
+	answer, err := r.host.API.Call(ctx, r.As, kube.Evict(p.Metadata.Meta))
 	if kube.IsNotFound(err) || kube.IsConflict(err) {
 		return nil // deleted, or replaced by another pod: the next round lists the pods again
 	}
@@ -292,8 +292,8 @@ func (r drainer) evictOne(ctx context.Context, p eviction.Pod) error {
 }
 
 // budgets lists the budgets of all namespaces.
-func (d Drain) budgets(ctx context.Context, h *host.Host) ([]eviction.Budget, error) {
-	return kube.List[eviction.Budget](kube.Reader(ctx, h.API, d.As), eviction.BudgetsPath)
+func (d Drain) budgets(ctx context.Context, h *host.Host) ([]workload.Budget, error) {
+	return kube.List[workload.Budget](kube.Reader(ctx, h.API, d.As), kube.Budgets)
 }
 
 // failure returns the error in a response with a status of success: for a pod with several
@@ -315,7 +315,7 @@ func failure(answer []byte) error {
 
 // obstacle returns the reason why pods are left, or an error if waiting helps none of
 // them.
-func (r drainer) obstacle(left []eviction.Pod) (waitsFor string, err error) {
+func (r drainer) obstacle(left []workload.Pod) (waitsFor string, err error) {
 	var first, ending string
 	passes := false
 	for _, p := range left {

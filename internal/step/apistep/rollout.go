@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/templates"
 )
@@ -51,40 +52,44 @@ func (r Rollout) kind() string {
 
 func (r Rollout) Within() time.Duration { return r.Timeout }
 
-// workload is a Deployment or a DaemonSet. Each has one of the two groups of counts.
-type workload struct {
-	Metadata kube.Meta
-	Status   struct {
-		ObservedGeneration                                              int64
-		Replicas, UpdatedReplicas, AvailableReplicas                    int
-		DesiredNumberScheduled, UpdatedNumberScheduled, NumberAvailable int
-	}
-}
-
 // Done reads the object once.
 func (r Rollout) Done(ctx context.Context, h *host.Host) (bool, error) {
-	var w workload
+	var w workload.Workload
 	if err := step.GetObject(ctx, h, r.As, kube.Object(kube.Group("apps/v1")+"/"+r.kind()+"s", r.Namespace, r.Name), &w); err != nil {
 		return false, err
 	}
-	s := w.Status
-	if s.ObservedGeneration < w.Metadata.Generation {
+	if !w.Observed() {
 		return false, errors.New("kube-controller-manager has not seen its last change yet")
 	}
-	if available := s.AvailableReplicas + s.NumberAvailable; available < r.Min {
+	if w.Available() < r.Min {
 		if away, err := r.volumeAway(ctx, h); away || err != nil {
 			return away, err
 		}
-		return false, fmt.Errorf("%d of %d available", available, r.Min)
+		return false, fmt.Errorf("%d of %d available%s", w.Available(), r.Min, r.reason(ctx, h, w))
 	}
-	all, updated := s.Replicas+s.DesiredNumberScheduled, s.UpdatedReplicas+s.UpdatedNumberScheduled
-	if updated >= all {
+	all := w.Status.Replicas + w.Status.DesiredNumberScheduled
+	if w.Updated() >= all {
 		return true, nil
 	}
 	if stalls, err := r.Stalls(ctx, h); stalls || err != nil {
 		return stalls, err
 	}
-	return false, fmt.Errorf("%d of %d pods have the new version", updated, all)
+	return false, fmt.Errorf("%d of %d pods have the new version%s", w.Updated(), all, r.reason(ctx, h, w))
+}
+
+// startTime is how long a new workload needs no explanation, which would take the API server's time during an install.
+const startTime = 10 * time.Second
+
+// reason returns why a pod is not ready, after a colon, or "".
+func (r Rollout) reason(ctx context.Context, h *host.Host, w workload.Workload) string {
+	if h.Now().Sub(w.Metadata.CreationTimestamp) < startTime || w.Spec.Selector == nil {
+		return ""
+	}
+	problem, err := workload.Explain(kube.Reader(ctx, h.API, r.As), w)
+	if err != nil {
+		return ""
+	}
+	return ": " + problem.Reason
 }
 
 // volumeAway reports whether the volume of the pods is on a node that is down or in maintenance.

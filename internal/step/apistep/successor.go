@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step/eviction"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // successorTimeout is how long a drain keeps the last ready pod of a workload until another one
@@ -19,10 +19,10 @@ const successorTimeout = 2 * time.Minute
 
 // spare returns the pods whose workloads serve without them. Without a disruption budget, the
 // API server would evict all pods of a workload at once. The others wait.
-func (r drainer) spare(ctx context.Context, pods []eviction.Pod) []eviction.Pod {
-	var next []eviction.Pod
+func (r drainer) spare(ctx context.Context, pods []workload.Pod) []workload.Pod {
+	var next []workload.Pod
 	evicted := make(map[string]bool)
-	namespaces := make(map[string][]eviction.Pod)
+	namespaces := make(map[string][]workload.Pod)
 	for _, p := range pods {
 		w := p.Workload()
 		if w == "" || !p.Ready() {
@@ -48,10 +48,10 @@ func (r drainer) spare(ctx context.Context, pods []eviction.Pod) []eviction.Pod 
 
 // servesWithout reports whether a workload has another ready pod than the one that is evicted.
 // One with a single pod cannot have one.
-func (r drainer) servesWithout(pods []eviction.Pod, workload string) bool {
+func (r drainer) servesWithout(pods []workload.Pod, name string) bool {
 	all, ready := 0, 0
 	for _, p := range pods {
-		if p.Workload() == workload {
+		if p.Workload() == name {
 			all++
 			if p.Ready() {
 				ready++
@@ -59,15 +59,15 @@ func (r drainer) servesWithout(pods []eviction.Pod, workload string) bool {
 		}
 	}
 	// Of two pods, the first may be deleted before its successor is created.
-	r.several[workload] = r.several[workload] || all > 1
-	return !r.several[workload] || ready > 1
+	r.several[name] = r.several[name] || all > 1
+	return !r.several[name] || ready > 1
 }
 
 // waitedFor reports whether a workload had enough time to start another pod.
-func (r drainer) waitedFor(workload string) bool {
-	since, waits := r.waiting[workload]
+func (r drainer) waitedFor(name string) bool {
+	since, waits := r.waiting[name]
 	if !waits {
-		r.waiting[workload] = time.Now()
+		r.waiting[name] = time.Now()
 	}
 	return waits && time.Since(since) > successorTimeout
 }
@@ -77,13 +77,13 @@ const registry = "Deployment kube-system/" + catalogue.Registry
 
 // withoutRegistry returns the pods without that of the add-on registry, as long as the successors of
 // others may need its images. If no other is left, it returns the reason to wait.
-func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []eviction.Pod, waitsFor string) {
-	others := slices.DeleteFunc(slices.Clone(left), func(p eviction.Pod) bool { return p.Workload() == registry && p.Ready() })
+func (r drainer) withoutRegistry(ctx context.Context, left []workload.Pod) (_ []workload.Pod, waitsFor string) {
+	others := slices.DeleteFunc(slices.Clone(left), func(p workload.Pod) bool { return p.Workload() == registry && p.Ready() })
 	if len(others) > 0 {
 		return others, ""
 	}
-	pods, err := eviction.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.Where(kube.Pods, "status.phase=Pending"))
-	starts := slices.IndexFunc(pods, func(p eviction.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
+	pods, err := workload.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.Where(kube.Pods, "status.phase=Pending"))
+	starts := slices.IndexFunc(pods, func(p workload.Pod) bool { return p.Status.Phase == "Pending" && p.Spec.NodeName != "" })
 	switch {
 	case err == nil && starts < 0, r.waitedFor(registry):
 		return left, ""
@@ -93,8 +93,8 @@ func (r drainer) withoutRegistry(ctx context.Context, left []eviction.Pod) (_ []
 	return nil, fmt.Sprintf("the registry serves until %s has started", pods[starts])
 }
 
-func (r drainer) namespace(ctx context.Context, name string) ([]eviction.Pod, error) {
-	return eviction.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.In(kube.Pods, name))
+func (r drainer) namespace(ctx context.Context, name string) ([]workload.Pod, error) {
+	return workload.ListPods(kube.Reader(ctx, r.host.API, r.As), kube.In(kube.Pods, name))
 }
 
 // noPlace returns why the node's pods could not start elsewhere, or "" if they can.

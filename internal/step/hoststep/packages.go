@@ -149,3 +149,6 @@ func awaitCloudInit(ctx context.Context, h *host.Host) error {
 		return "", nil
 	})
 }
+
+// Installs implements step.Installer.
+func (p Packages) Installs() string { return "the packages " + strings.Join(p.Names, ", ") }

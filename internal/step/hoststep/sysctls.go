@@ -22,6 +22,8 @@ import (
 // from it. A file has the value of each from before.
 type Sysctls struct {
 	Values map[string]string `json:",omitempty"` // by dotted names
+	// Modules are loaded before, and may add parameters to the kernel.
+	Modules []step.Module `json:",omitempty"`
 }
 
 var _ = step.Declare[Sysctls]("sysctls", step.Inverted)
@@ -102,6 +104,22 @@ func (s Sysctls) Done(ctx context.Context, h *host.Host) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// Refusal implements step.Refuser. It names a parameter that the kernel lacks although it has all modules.
+func (s Sysctls) Refusal(ctx context.Context, h *host.Host) string {
+	for _, key := range s.keys() {
+		if exists, err := step.Exists(h, step.SysctlPath(key)); exists || err != nil {
+			continue
+		}
+		for _, m := range s.Modules {
+			if loaded, _ := m.Done(ctx, h); !loaded { // the module's own step reports an error
+				return ""
+			}
+		}
+		return fmt.Sprintf("the kernel has no parameter %s: correct the inventory's key sysctl.%[1]s, or add the parameter's module to `modules`", key)
+	}
+	return ""
 }
 
 // Do restores what is not wanted any more, and saves a value before it changes it.

@@ -5,6 +5,7 @@ package manifeststep
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -30,6 +31,8 @@ type Chart struct {
 	Env             []string      `json:",omitempty"` // of helm
 	Timeout         time.Duration
 	NoWait          bool `json:",omitempty"` // for its pods
+	// Grows is that of ManifestsReady.
+	Grows bool `json:",omitempty"`
 	// LabelNamespaces allows privileged pods in the namespaces whose workloads need that; see PrivilegedNamespace.
 	LabelNamespaces bool `json:",omitempty"`
 	// Decrypted has the indexes of those Values that no plan or error may show.
@@ -138,12 +141,12 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 	if err != nil {
 		return err
 	}
-	err = step.WhileReporting(report, "its pods and hooks", func() error { return c.deploy(ctx, h, last) })
+	err = c.deployWatching(ctx, h, last, report)
 	if err == nil {
 		return nil
 	}
 	remedy := "correct the chart or its values"
-	if !c.NoWait && strings.Contains(err.Error(), "not ready") {
+	if !c.NoWait && (strings.Contains(err.Error(), "not ready") || errors.Is(err, errInVain)) {
 		remedy += " (set `wait: false` for a chart whose pods wait for one of its hooks)"
 	}
 	return fmt.Errorf("%w; see `kubectl events -n %s`, %s, and run `muster apply`", err, c.Namespace, remedy)
@@ -193,3 +196,6 @@ func (c Chart) unblock(ctx context.Context, h *host.Host) (revision, error) {
 func (c Chart) upgrade(ctx context.Context, h *host.Host, flags ...string) ([]byte, error) {
 	return c.withChart(ctx, h, append([]string{"upgrade", c.Name, "--install", "--create-namespace", "--reset-values"}, flags...)...)
 }
+
+// Installs implements step.Installer.
+func (c Chart) Installs() string { return c.String() }

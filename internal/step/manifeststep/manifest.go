@@ -150,3 +150,6 @@ func (m Manifest) Edits(ctx context.Context, h *host.Host) []step.Edit {
 	}
 	return o.Edits(ctx, h)
 }
+
+// Installs implements step.Installer.
+func (m Manifest) Installs() string { return "the manifests of " + m.File }

@@ -3,17 +3,14 @@
 package manifeststep
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"path"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/apistep"
@@ -26,6 +23,8 @@ type ManifestsReady struct {
 	File    string
 	Objects []Manifest // without YAML
 	Timeout time.Duration
+	// Grows is set if more nodes may join, on which pods would find room.
+	Grows bool `json:",omitempty"`
 }
 
 var _ = step.Declare[ManifestsReady]("manifests-ready", step.Stays)
@@ -64,73 +63,49 @@ func (m ManifestsReady) DoReporting(ctx context.Context, h *host.Host, report fu
 	if err != nil {
 		return err
 	}
-	for _, object := range pending {
-		err := step.WhileReporting(report, kubectlName(object), func() error {
-			return poll.Within(ctx, m.Timeout, step.Silently, func(ctx context.Context) (string, error) { return m.waitsFor(ctx, h, object) })
-		})
-		if err != nil {
-			return fmt.Errorf("%w%s: see `kubectl describe %s`; correct or remove it in %s, and run `muster apply`", err, m.reason(ctx, h, object), kubectlName(object), m.File)
+	left := pending
+	watching := watch{host: h, as: m.As, grows: m.Grows}
+	err = poll.Within(ctx, m.Timeout, report, func(ctx context.Context) (waitsFor string, err error) {
+		var workloads []workload.Workload
+		if left, workloads, err = m.unready(ctx, h, left); err != nil || len(left) == 0 {
+			return "", err
 		}
+		if len(workloads) == 0 {
+			return kubectlName(left[0]) + " is not available", nil
+		}
+		return watching.look(ctx, workloads)
+	})
+	if err != nil {
+		return fmt.Errorf("%w; correct it or remove it from %s, and run `muster apply`", err, m.File)
 	}
 	return changeTracked(ctx, h, m.As, func(t *tracked) { t.Pending = withoutEntries(t.Pending, pending...) })
 }
 
-// waitsFor returns "" if a workload is ready, as `kubectl rollout status` judges it.
-func (m ManifestsReady) waitsFor(ctx context.Context, h *host.Host, object string) (string, error) {
-	var w struct {
-		Metadata kube.Meta
-		Spec     struct {
-			Replicas        int
-			Paused, Suspend bool
-			UpdateStrategy  struct {
-				Type          string
-				RollingUpdate struct{ Partition int }
+// unready returns those of some objects that are not ready, and the workloads among them.
+func (m ManifestsReady) unready(ctx context.Context, h *host.Host, objects []string) (left []string, workloads []workload.Workload, _ error) {
+	for _, object := range objects {
+		var w workload.Workload
+		err := step.GetObject(ctx, h, m.As, object, &w)
+		switch {
+		case kube.IsNotFound(err):
+		case err != nil:
+			return objects, nil, err
+		case step.Collection(object) == "apiservices":
+			if !w.Status.Conditions.True("Available") {
+				left = append(left, object)
 			}
-		}
-		Status struct {
-			ObservedGeneration                                              int64
-			Replicas, UpdatedReplicas, AvailableReplicas                    int
-			DesiredNumberScheduled, UpdatedNumberScheduled, NumberAvailable int
-			Conditions                                                      apistep.Conditions
+		case !w.RolledOut() && !m.awaitsAbsentNode(ctx, h, w):
+			left, workloads = append(left, object), append(workloads, w)
 		}
 	}
-	err := step.GetObject(ctx, h, m.As, object, &w)
-	spec, s, kind := w.Spec, w.Status, step.Collection(object)
-	is := func(condition string) bool { holds, _ := s.Conditions.IsTrue(condition); return holds }
-	want, available := spec.Replicas+s.DesiredNumberScheduled, s.AvailableReplicas+s.NumberAvailable
-	updated := s.UpdatedReplicas + s.UpdatedNumberScheduled
-	switch {
-	case kube.IsNotFound(err), spec.Paused, spec.Suspend, is("Complete"), kind == "apiservices" && is("Available"):
-		return "", nil
-	case err != nil:
-		return "", err
-	case is("Failed"):
-		return "", errors.New("the Job has failed")
-	case kind == "jobs", kind == "apiservices", s.ObservedGeneration < w.Metadata.Generation:
-		return "it is not ready", nil
-	case available >= want && s.Replicas <= want && (updated+spec.UpdateStrategy.RollingUpdate.Partition >= want || spec.UpdateStrategy.Type == "OnDelete"):
-		return "", nil
-	}
-	if stalls, err := (apistep.Rollout{As: m.As, DaemonSet: kind == "daemonsets"}).Stalls(ctx, h); stalls && available > 0 || err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("it wants %d pods, has %d new ones and %d available", want, updated, available), nil
+	return left, workloads, nil
 }
 
-// reason returns the latest warning about a workload, its ReplicaSets or its pods, as a clause, or "". Their names begin with its own.
-func (m ManifestsReady) reason(ctx context.Context, h *host.Host, object string) string {
-	type event struct {
-		Message                  string
-		LastTimestamp, EventTime time.Time // the scheduler sets only the second
-		InvolvedObject           struct{ Kind, Name string }
+// awaitsAbsentNode reports whether a DaemonSet works, and cannot finish its rollout while a node is away.
+func (m ManifestsReady) awaitsAbsentNode(ctx context.Context, h *host.Host, w workload.Workload) bool {
+	if !w.Observed() || w.Available() == 0 {
+		return false
 	}
-	var latest time.Time
-	clause := ""
-	warnings := kube.Where(kube.In(kube.Events, path.Base(path.Dir(path.Dir(object)))), "type=Warning")
-	_ = kube.Each(kube.Reader(ctx, h.API, m.As), warnings, func(e event) { // the error stands without it
-		if at, about := cmp.Or(e.LastTimestamp, e.EventTime), e.InvolvedObject; at.After(latest) && strings.HasPrefix(about.Name+"-", path.Base(object)+"-") {
-			latest, clause = at, fmt.Sprintf("; the last warning was about the %s %s: %s", about.Kind, about.Name, e.Message)
-		}
-	})
-	return clause
+	stalls, _ := apistep.Rollout{As: m.As, DaemonSet: w.Kind == workload.DaemonSet}.Stalls(ctx, h) // the next round asks again
+	return stalls
 }

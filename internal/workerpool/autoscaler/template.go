@@ -3,17 +3,14 @@
 package autoscaler
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/workerpool/autoscaler/externalgrpc"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
@@ -53,69 +50,26 @@ func templateNode(inv inventory.Inventory, pool inventory.Pool) (*externalgrpc.N
 		Metadata: &externalgrpc.Node_Meta{Name: name, Labels: labels},
 		Spec:     spec,
 		Status: &externalgrpc.Node_Status{
-			Capacity: capacity.message(), Allocatable: allocatable.message(), Conditions: []*externalgrpc.Node_Condition{{Type: "Ready", Status: "True"}},
+			Capacity: message(capacity), Allocatable: message(allocatable), Conditions: []*externalgrpc.Node_Condition{{Type: "Ready", Status: "True"}},
 		},
 	}, err
 }
 
-type resourceList map[string]resource.Quantity
-
-func (l resourceList) message() map[string]*externalgrpc.Node_Quantity {
+func message(amounts workload.Resources) map[string]*externalgrpc.Node_Quantity {
 	all := map[string]*externalgrpc.Node_Quantity{}
-	for name, amount := range l {
-		all[name] = &externalgrpc.Node_Quantity{Text: amount.String()}
+	for name := range amounts {
+		all[name] = &externalgrpc.Node_Quantity{Text: amounts.Text(name)}
 	}
 	return all
 }
 
-// resources follows https://kubernetes.io/docs/tasks/administer-cluster/reserve-compute-resources/.
-func resources(inv inventory.Inventory, pool inventory.Pool) (capacity, allocatable resourceList, err error) {
-	memory := resource.MustParse(pool.Capacity.Memory) // the inventory has checked it
-	reserved := templates.ReservedOf(pool.Capacity.CPU, int(memory.Value()>>20))
-	kubelet := struct {
-		MaxPods                      int
-		KubeReserved, SystemReserved resourceList
-		EvictionHard                 map[string]string
-	}{
-		MaxPods:      cmp.Or(inv.Network.MaxPods(), 110),
-		KubeReserved: resourceList{"cpu": resource.MustParse(reserved.CPU()), "memory": resource.MustParse(reserved.Memory())},
-		EvictionHard: map[string]string{"memory.available": "100Mi", "nodefs.available": "10%"},
+func resources(inv inventory.Inventory, pool inventory.Pool) (capacity, allocatable workload.Resources, err error) {
+	memory, disk := resource.MustParse(pool.Capacity.Memory), resource.MustParse(pool.Capacity.Disk) // the inventory has checked them
+	capacity = workload.Resources{workload.CPU: int64(pool.Capacity.CPU) * 1000, workload.Memory: memory.MilliValue(), workload.Storage: disk.MilliValue()}
+	kubelet := templates.KubeletConfig{
+		Reserved: templates.ReservedOf(pool.Capacity.CPU, int(memory.Value()>>20)), MaxPods: inv.Network.MaxPods(), Fields: inv.Settings.KubeletOf(pool.Template),
 	}
-	own, err := json.Marshal(inv.Settings.KubeletOf(pool.Template))
-	if err := cmp.Or(err, json.Unmarshal(own, &kubelet)); err != nil {
-		return nil, nil, err
-	}
-	capacity = resourceList{
-		"cpu":               resource.MustParse(strconv.Itoa(pool.Capacity.CPU)),
-		"memory":            memory,
-		"ephemeral-storage": resource.MustParse(pool.Capacity.Disk),
-		"pods":              resource.MustParse(strconv.Itoa(kubelet.MaxPods)),
-	}
-	signals := map[string]string{"memory": "memory.available", "ephemeral-storage": "nodefs.available"}
-	allocatable = resourceList{}
-	for name, whole := range capacity {
-		left := whole.DeepCopy()
-		kept, err := threshold(kubelet.EvictionHard[signals[name]], left)
-		if err != nil {
-			return nil, nil, err
-		}
-		left.Sub(kept)
-		left.Sub(kubelet.KubeReserved[name])
-		left.Sub(kubelet.SystemReserved[name])
-		allocatable[name] = left
-	}
-	return capacity, allocatable, nil
-}
-
-// threshold reads a threshold for evictions, which is a quantity or a percentage. The kubelet ignores 100%.
-func threshold(text string, of resource.Quantity) (resource.Quantity, error) {
-	if text == "" || text == "100%" {
-		return resource.Quantity{}, nil
-	}
-	number, relative := strings.CutSuffix(text, "%")
-	if !relative {
-		return resource.ParseQuantity(text)
-	}
-	percent, err := strconv.ParseFloat(number, 64)
-	return *resource.NewQuantity(int64(float64(of.Value())*percent/100), resource.BinarySI), err
+	allocatable, err = kubelet.Allocatable(capacity)
+	capacity[workload.Pods] = allocatable[workload.Pods]
+	return capacity, allocatable, err
 }

@@ -42,7 +42,12 @@ func (n Node) TakesPods() bool { return n.Ready() && !slices.ContainsFunc(n.Spec
 
 // Cordoned reports whether the node is cordoned, other than by muster for a drain.
 func (n Node) Cordoned() bool {
-	return n.Spec.Unschedulable && n.Metadata.Annotations[apistep.CordonNote] != apistep.CordonTemporary
+	return n.Spec.Unschedulable && !n.Draining()
+}
+
+// Draining reports whether muster has cordoned the node for a drain.
+func (n Node) Draining() bool {
+	return n.Metadata.Annotations[apistep.CordonNote] == apistep.CordonTemporary
 }
 
 func isStartup(t Taint) bool { return t.Key == workerpool.StartupTaint }
@@ -92,18 +97,21 @@ const (
 	volumeNote = "muster/local-volume"
 )
 
-// Admit removes the startup taint from the node of a ready member, and protects the node from cluster-autoscaler while there
+// Admit removes the startup taint from the node of a ready member, ends a drain that was given up, and protects the node from cluster-autoscaler while there
 // is a reason to keep it. It fails if the node has changed since it was read.
 func (s Store) Admit(ctx context.Context, n Node, reason string) error {
 	var patch struct {
 		Metadata kube.PatchMeta `json:"metadata"`
 		Spec     struct {
-			Taints []Taint `json:"taints"`
+			Taints        []Taint `json:"taints"`
+			Unschedulable *bool   `json:"unschedulable,omitempty"`
 		} `json:"spec"`
 	}
 	patch.Metadata.ResourceVersion = n.Metadata.ResourceVersion
 	patch.Spec.Taints = slices.DeleteFunc(slices.Clone(n.Spec.Taints), isStartup)
 	switch has := n.Metadata.Annotations; {
+	case n.Draining():
+		patch.Metadata.Annotations, patch.Spec.Unschedulable = map[string]*string{apistep.CordonNote: nil}, new(false)
 	case reason != "" && has[noScaleDown] == "":
 		patch.Metadata.Annotations = map[string]*string{noScaleDown: new("true"), keptNote: &reason}
 	case reason == "" && has[keptNote]+has[volumeNote] != "":

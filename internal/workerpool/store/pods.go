@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/step/eviction"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // PodLoss describes the first pod of a node that would stop a drain, because it has no controller or keeps data
 // there. It returns "" if there is none.
 func (s Store) PodLoss(ctx context.Context, node string) (string, error) {
-	pods, err := eviction.ListPods(s.get(ctx), kube.PodsOn(node))
+	pods, err := workload.ListPods(s.get(ctx), kube.PodsOn(node))
 	var stranded map[string]bool
-	if err == nil && slices.ContainsFunc(pods, eviction.Pod.Ending) {
+	if err == nil && slices.ContainsFunc(pods, workload.Pod.Ending) {
 		stranded, err = s.strandedPods(ctx, node)
 	}
 	if err != nil {

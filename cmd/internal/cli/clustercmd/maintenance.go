@@ -27,6 +27,7 @@ func NewMaintenanceCommand() *cobra.Command {
 		Long: "Drain a host for maintenance, or return it to service.\n\n" +
 			"`on` cordons the node, evicts its pods while respecting PodDisruptionBudgets, and moves etcd leadership to another host. `off` " +
 			"waits until the node is Ready, and uncordons it. A node that you cordoned yourself stays cordoned.\n\n" +
+			"muster first names each workload that will be down. If pods cannot start on another node, it asks you to confirm on a terminal.\n\n" +
 			"If the machine has failed and is powered off, `on --dead` starts its pods on other nodes and releases their volumes. Kubernetes does not " +
 			"do this automatically, because a machine that has only lost its connection may still write to the volumes.",
 		SuggestFor: []string{"drain", "cordon", "uncordon"},
@@ -45,6 +46,7 @@ func NewMaintenanceCommand() *cobra.Command {
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
+	o.AddConsent(cmd)
 	session.AddDrain(cmd, &o.goal.Drain)
 	cmd.Flags().BoolVar(&o.goal.Dead, "dead", false, "the machine is already powered off: start its pods on other nodes without evicting them")
 	return cmd
@@ -53,9 +55,9 @@ func NewMaintenanceCommand() *cobra.Command {
 func (o *maintenanceOptions) run(ctx context.Context, c *session.Session, args []string) error {
 	host := args[0]
 	o.goal.Host, o.goal.On = host, args[1] == "on"
-	switch _, err := c.Maintain(ctx, o.goal); {
-	case err != nil:
-		return err
+	switch r, err := c.Maintain(ctx, o.goal); {
+	case err != nil, o.DryRun:
+		return c.ReportLoss(r, nil, err)
 	case !o.goal.On:
 		c.Say("%s is back in service", host)
 		return nil

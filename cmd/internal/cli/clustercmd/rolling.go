@@ -42,7 +42,8 @@ func NewRollingCommand() *cobra.Command {
 		Long: "Run a command as root on all hosts, or on the named hosts, and reboot them if --reboot is set. Control " +
 			"planes go first, one at a time. Workers follow, a tenth of them at a time.\n\n" +
 			"Before a host's turn, muster drains it while respecting PodDisruptionBudgets, and moves etcd leadership to " +
-			"another host. muster moves on when the host is healthy again and all pods are ready.\n\n" +
+			"another host. muster moves on when the host is healthy again and the workloads have as many ready pods as before.\n\n" +
+			"muster first names each workload that will be down. If pods cannot start on another node, it asks you to confirm on a terminal.\n\n" +
 			"If a host fails, muster starts on no further hosts. The failed host stays cordoned, and muster " +
 			"prints the commands to resume the run or to return the host to service.\n\n" +
 			"COMMAND gets no standard input. Its output is printed, and saved on this computer.",
@@ -55,6 +56,7 @@ func NewRollingCommand() *cobra.Command {
 	o.set = cmd.Flags()
 	o.Add(cmd)
 	session.AddIgnore(cmd, &o.Ignore)
+	o.AddConsent(cmd)
 	session.AddDrain(cmd, &o.goal.Drain)
 	cmd.Flags().StringVar((*string)(&o.goal.Reboot), "reboot", "", "`when` to reboot a host afterwards: always, or if-required (if updates need a reboot, or muster cannot find out)")
 	cmd.Flags().Lookup("reboot").NoOptDefVal = string(cluster.RebootAlways)
@@ -91,6 +93,7 @@ func (o *rollingOptions) run(ctx context.Context, c *session.Session, args []str
 		}
 	default:
 		os.Remove(out.dir) // if it is empty
+		err = c.ReportLoss(r, nil, err)
 	}
 	return errors.Join(out.err, err)
 }

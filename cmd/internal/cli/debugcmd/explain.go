@@ -15,9 +15,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/internal/health/diagnose"
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/health/diagnose/stuck"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/text/nearest"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/phases/adopt"
@@ -55,7 +55,7 @@ func explainExit(out io.Writer, args []string) error {
 	if code < 0 {
 		return errors.New("an exit code is a number from 0 to 255: write `muster explain exit 137`")
 	}
-	c := objects.ExplainExit(code)
+	c := workload.ExplainExit(code)
 	_, err := io.WriteString(out, prose.Wrap("", fmt.Sprintf("exit code %d: %s", code, c.Says))+prose.Wrap("  ", "next: "+c.Remedy))
 	return err
 }

@@ -62,19 +62,22 @@ type runProgress struct {
 	progressLog
 	ctx   context.Context
 	state *runState
-	// warned are the warnings that have a line: several tasks of a host may report the same.
-	warned map[string]bool
+	// written has the lines of once: several steps of a host may report the same.
+	written map[string]bool
 }
 
 // newProgress shows times since begun. ctx is that of the run.
 func newProgress(ctx context.Context, s console.Streams, p plan.Plan, begun time.Time) *runProgress {
-	r := &runProgress{ctx: ctx, state: newRunState(p, begun), warned: map[string]bool{}}
+	r := &runProgress{ctx: ctx, state: newRunState(p, begun), written: map[string]bool{}}
 	r.show(s, begun, r.state)
 	return r
 }
 
-// silence is how long a log may have no new line while hosts work.
-const silence = 30 * time.Second
+// How long a log may have no new line while hosts work, and while they wait for a reason that it does not have.
+const (
+	silence      = 30 * time.Second
+	briefSilence = 5 * time.Second
+)
 
 // logWaits logs what the run waits for after a time of silence, where no view shows it.
 func (r *progressLog) logWaits(state progressState) {
@@ -82,6 +85,8 @@ func (r *progressLog) logWaits(state progressState) {
 	var lines []string
 	if time.Since(r.last) >= silence {
 		lines = state.longest(time.Now())
+	} else if run, is := state.(*runState); is && time.Since(r.last) >= briefSilence {
+		lines = run.newReasons(time.Now())
 	}
 	r.mu.Unlock()
 	for _, line := range lines {
@@ -103,10 +108,10 @@ func (r *runProgress) event(e plan.Event) {
 	r.mu.Unlock()
 	switch {
 	case e.Kind == plan.StepReported && e.Step.State == step.Warning:
-		line := fmt.Sprintf("%-12s warning: %s", e.Task.Host, screen.Line(e.Step.Cause))
-		if !r.warned[line] && (!many || len(r.warned) < manyHosts) {
-			r.warned[line] = true
-			r.Line(line)
+		r.once(fmt.Sprintf("%-12s warning: %s", e.Task.Host, screen.Line(e.Step.Cause)), many)
+	case e.Kind == plan.StepReported && e.Step.State == step.Started:
+		if s, is := e.Task.Step(e.Step).(step.Installer); is {
+			r.once(fmt.Sprintf("%-12s installing %s", e.Task.Host, screen.Line(s.Installs())), many)
 		}
 	case e.Kind != plan.TaskFinished || interrupted:
 	case e.Err != nil:
@@ -115,6 +120,14 @@ func (r *runProgress) event(e plan.Event) {
 		r.Line(fmt.Sprintf("%-12s done, %d changed", host.name, host.changed))
 	case !many && (e.Changed > 0 || e.Took >= worthALine):
 		r.Line(taskLine(e))
+	}
+}
+
+// once writes a line unless it has been written before. Of many hosts only the first lines are written.
+func (r *runProgress) once(line string, many bool) {
+	if !r.written[line] && (!many || len(r.written) < manyHosts) {
+		r.written[line] = true
+		r.Line(line)
 	}
 }
 

@@ -48,6 +48,7 @@ type taskState struct {
 	since         time.Time
 	waits         bool   // the step is a condition
 	answer        string // what the condition's last answer was
+	logged        string // the last answer that a log has
 }
 
 func newRunState(p plan.Plan, begun time.Time) *runState {
@@ -335,14 +336,33 @@ func (r *runState) longest(now time.Time) []string {
 	var lines []string
 	busy := r.busy()
 	for _, t := range busy[:min(len(busy), most)] {
-		line := fmt.Sprintf("%-12s %s, for %.0fs", t.Host, t.activity(), now.Sub(t.since).Seconds())
-		if t.answer != "" {
-			line += ": " + t.answer
-		}
-		lines = append(lines, line)
+		lines = append(lines, t.logLine(now))
 	}
 	if more := len(busy) - most; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more at work", more))
 	}
 	return lines
+}
+
+// newReasons describes the first waits whose reasons a log does not have.
+func (r *runState) newReasons(now time.Time) []string {
+	const most = 3
+	var lines []string
+	for _, h := range r.hosts {
+		for _, t := range h.tasks {
+			if t.running && t.answer != "" && t.answer != t.logged && now.Sub(t.since) >= briefSilence && len(lines) < most {
+				lines = append(lines, t.logLine(now))
+			}
+		}
+	}
+	return lines
+}
+
+func (t *taskState) logLine(now time.Time) string {
+	t.logged = t.answer
+	line := fmt.Sprintf("%-12s %s, for %.0fs", t.Host, t.activity(), now.Sub(t.since).Seconds())
+	if t.answer != "" {
+		line += ": " + t.answer
+	}
+	return line
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/inventory"
 )
 
 // verdict is whether the cluster is healthy, and whether it would survive the loss of a
@@ -30,9 +31,11 @@ func verdict(st cluster.Status) string {
 	}
 	text := fmt.Sprintf("cluster %s is NOT healthy: something is wrong with %d of %s.", st.Cluster, ill, prose.Plural(len(st.Hosts), "host"))
 	switch {
+	case ill > 0 && !slices.ContainsFunc(st.Hosts, func(h cluster.Host) bool { return h.Asked }) && st.Survival == nil:
+		return fmt.Sprintf("the health of cluster %s is NOT known, because muster could not ask its hosts.", st.Cluster)
 	case ill > 0 && st.Survival != nil:
 		return text + " It " + st.Survival.String() + "."
-	case ill > 0 && bare:
+	case ill > 0 && (bare || !slices.ContainsFunc(st.Hosts, func(h cluster.Host) bool { return h.Asked && slices.Contains(h.Roles, string(inventory.Etcd)) })):
 		return text
 	case ill > 0:
 		return text + " No etcd member answers."

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/text/screen"
 	"github.com/muster-project/muster/internal/workerpool"
 )
 
@@ -38,6 +39,8 @@ func NewStatusCommand() *cobra.Command {
 		Long: "Show the health of the cluster, etcd, the API servers and the hosts, and whether the cluster would survive the loss of a control plane now.\n\n" +
 			"muster probes each service, and tests a controller and the scheduler. On each node it starts a test pod through the API and " +
 			"reads the pod's log. The pod connects to pods on other nodes, the API, DNS and a new Service.\n\n" +
+			"One line counts your workloads that are not available, and names the first ones. That is a warning, unless the cluster is the cause. " +
+			"The command ends within 30 seconds if something hangs; slow hosts and large clusters get more time.\n\n" +
 			"In the table of hosts, PODS shows whether the test pod started. PEERS counts the other nodes whose pods it reached, " +
 			"and API and DNS show whether it reached those. SERVICES refers to the host's systemd units.\n\n" +
 			"Each root cause is printed once, with its symptoms below it. The exit code is 0 if everything is " +
@@ -82,6 +85,12 @@ func (o *statusOptions) run(ctx context.Context, c *session.Session, args []stri
 func printStatus(out io.Writer, st cluster.Status) error {
 	if _, err := fmt.Fprintln(out, prose.Wrap("", verdict(st))); err != nil {
 		return err
+	}
+	if line := st.WorkloadsLine(); line != "" {
+		if st.Workloads.Unavailable > 0 {
+			line = "warning: " + line
+		}
+		fmt.Fprintln(out, prose.Wrap("", screen.Line(line)))
 	}
 	if err := printControlPlane(out, st); err != nil {
 		return err

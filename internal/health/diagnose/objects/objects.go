@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package objects has the fields of Kubernetes objects that diagnoses use, reads lists of
-// them, and explains why a pod is not ready. It needs no k8s.io/api, with which every
-// command of muster would start slowly.
+// Package objects reads lists of Kubernetes objects for the diagnoses.
 package objects
 
 import (

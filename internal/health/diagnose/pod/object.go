@@ -16,9 +16,9 @@ import (
 	"github.com/muster-project/muster/internal/agent/host"
 	"github.com/muster-project/muster/internal/daemon/underlay"
 	"github.com/muster-project/muster/internal/health/diagnose"
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/poll"
 )
 
@@ -44,7 +44,7 @@ var podsPath = kube.In(kube.Pods, kube.System)
 // Object is a test pod in the API. A control plane creates it, and its node calls Enter.
 type Object struct {
 	client
-	// StartTimeout is how long Create waits for the pod while its kubelet reports no failure. It waits for at least a minute.
+	// StartTimeout is how long Create waits for the pod while its kubelet reports no failure. 0 is a minute.
 	StartTimeout time.Duration
 
 	name string
@@ -89,7 +89,7 @@ type podState struct {
 	Status struct {
 		Phase, Reason, Message string
 		PodIPs                 []struct{ IP netip.Addr }
-		ContainerStatuses      []objects.Container
+		ContainerStatuses      []workload.Container
 	}
 }
 
@@ -119,7 +119,7 @@ func (p podState) outcome(image string) (report diagnose.Pod, waitsFor string) {
 }
 
 func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) {
-	timeout := max(o.StartTimeout, objectTime)
+	timeout := cmp.Or(o.StartTimeout, objectTime)
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	waitsFor := ""

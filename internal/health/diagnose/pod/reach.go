@@ -71,7 +71,7 @@ func (p *Pod) peer(ctx context.Context, peer diagnose.Peer) *diagnose.Finding {
 
 // apart returns the finding for a pod that cannot be reached, with the host's route to it.
 func (p *Pod) apart(ctx context.Context, peer string, at netip.Addr, failure error) *diagnose.Finding {
-	out, err := p.host.Exec.Run(ctx, nil, "ip", "route", "get", at.String())
+	out, err := p.host.Exec.Run(context.WithoutCancel(ctx), nil, "ip", "route", "get", at.String())
 	if err == nil {
 		line, _, _ := strings.Cut(string(out), "\n")
 		return diagnose.Apart(peer, at, failure, "this host's route to it: "+strings.TrimSpace(line))

@@ -49,11 +49,13 @@ const retryTime = 15 * time.Second
 // pod, or find that no node has room for it. No container runs, and the objects are deleted.
 func TryWork(ctx context.Context, h *host.Host, as kube.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
+	var all []diagnose.Finding
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
-	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod, NewName()); err != nil && !denied(err) {
+	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod, NewName()); kube.IsWebhookDown(err) {
+		all = append(all, *diagnose.NotCreated("pod", err))
+	} else if err != nil && !denied(err) {
 		return []diagnose.Finding{*diagnose.NotCreated("pod", err)}
 	}
-	var all []diagnose.Finding
 	if w.deniesAdmins(ctx) {
 		all = append(all, *diagnose.About("", fault.AdminsDenied, "the group "+pki.GroupAdmins+" of the operators' kubeconfigs has lost its rights"))
 	}
@@ -63,7 +65,7 @@ func TryWork(ctx context.Context, h *host.Host, as kube.Credentials) []diagnose.
 		{"kube-controller-manager", "Deployment", kube.In(kube.Group("apps/v1")+"/deployments", kube.System), workDeployment},
 		{"kube-scheduler", "pod", kube.In(kube.Pods, kube.System), workPod},
 	} {
-		if idle[one.program] {
+		if idle[one.program] || len(idle) > 0 && ctx.Err() != nil {
 			continue
 		}
 		if f := w.try(ctx, one); f != nil {
@@ -71,7 +73,7 @@ func TryWork(ctx context.Context, h *host.Host, as kube.Credentials) []diagnose.
 			all = append(all, *f)
 		}
 	}
-	return all
+	return slices.CompactFunc(all, func(a, b diagnose.Finding) bool { return a.Fault == fault.WebhookDown && b.Fault == a.Fault })
 }
 
 type work struct{ client }

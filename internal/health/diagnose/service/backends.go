@@ -12,10 +12,11 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
-// workload has the used fields of a Deployment, StatefulSet or DaemonSet.
-type workload struct {
+// controller has the used fields of a Deployment, StatefulSet or DaemonSet.
+type controller struct {
 	Metadata kube.Meta
 	Spec     struct {
 		Replicas *int
@@ -25,12 +26,12 @@ type workload struct {
 	kind   string
 }
 
-func (w workload) String() string { return w.kind + " " + w.Metadata.Name }
+func (w controller) String() string { return w.kind + " " + w.Metadata.Name }
 
-func (v *view) workloads(ctx context.Context) ([]workload, error) {
-	var all []workload
+func (v *view) workloads(ctx context.Context) ([]controller, error) {
+	var all []controller
 	for kind, resource := range map[string]string{"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"} {
-		list, err := objects.List[workload](ctx, v.API, objects.Path(kube.Group("apps/v1"), v.service.Metadata.Namespace, resource), nil)
+		list, err := objects.List[controller](ctx, v.API, objects.Path(kube.Group("apps/v1"), v.service.Metadata.Namespace, resource), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -39,7 +40,7 @@ func (v *view) workloads(ctx context.Context) ([]workload, error) {
 			all = append(all, w)
 		}
 	}
-	slices.SortFunc(all, func(a, b workload) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(all, func(a, b controller) int { return strings.Compare(a.String(), b.String()) })
 	return all, nil
 }
 
@@ -53,7 +54,7 @@ func (v *view) backends(ctx context.Context) (State, string) {
 	}
 	var ready, ending int
 	var reasons []string
-	var first *objects.Cause
+	var first *workload.Cause
 	for _, p := range v.pods {
 		cause := p.NotReady(v.warnings[p.Metadata.String()])
 		if p.Metadata.Deleting() {
@@ -85,7 +86,7 @@ func (v *view) backends(ctx context.Context) (State, string) {
 	return Broken, says
 }
 
-// noPods explains why the selector matches no pod: there is no such workload, or it has no pods.
+// noPods explains why the selector matches no pod: there is no such controller, or it has no pods.
 func (v *view) noPods(ctx context.Context) (State, string) {
 	selector := v.service.selector()
 	all, err := v.workloads(ctx)
@@ -126,7 +127,7 @@ func selectorText(all map[string]string) string { return cmp.Or(labels(all), "no
 func (v *view) published(context.Context) (State, string) {
 	all := endpoints(v.slices)
 	selects := v.service.selector() != ""
-	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p objects.Pod) bool { return !p.Ready() || p.Metadata.Deleting() })
+	ready := slices.DeleteFunc(slices.Clone(v.pods), func(p workload.Pod) bool { return !p.Ready() || p.Metadata.Deleting() })
 	switch {
 	case !selects && len(all) == 0:
 		v.found(faults.Found(fault.NoSlice, "the Service has no endpoints, because it has neither a selector nor an EndpointSlice"))
@@ -156,9 +157,9 @@ func number(n int, noun string) string {
 
 // ports finds ports of the Service that no slice has: the pods have no port of the name and
 // protocol (k8s.io/endpointslice, getEndpointPorts).
-func (v *view) ports(ready []objects.Pod) {
+func (v *view) ports(ready []workload.Pod) {
 	for _, p := range v.service.Spec.Ports {
-		if !p.TargetPort.named() || len(ready) == 0 || slices.ContainsFunc(ready, func(pod objects.Pod) bool { return p.isOf(pod) }) {
+		if !p.TargetPort.named() || len(ready) == 0 || slices.ContainsFunc(ready, func(pod workload.Pod) bool { return p.isOf(pod) }) {
 			continue
 		}
 		pod := ready[0]
@@ -175,14 +176,14 @@ func (v *view) ports(ready []objects.Pod) {
 }
 
 // isOf reports whether a pod has the port to which this one goes.
-func (p Port) isOf(pod objects.Pod) bool {
-	return slices.ContainsFunc(pod.Ports(), func(c objects.ContainerPort) bool {
+func (p Port) isOf(pod workload.Pod) bool {
+	return slices.ContainsFunc(pod.Ports(), func(c workload.ContainerPort) bool {
 		return c.Name == string(p.TargetPort) && cmp.Or(c.Protocol, "TCP") == cmp.Or(p.Protocol, "TCP")
 	})
 }
 
 // behind finds ready pods that are in no slice.
-func (v *view) behind(ready []objects.Pod) {
+func (v *view) behind(ready []workload.Pod) {
 	var missing []string
 	for _, p := range ready {
 		listed := slices.ContainsFunc(v.slices, func(s Slice) bool {
@@ -212,7 +213,7 @@ func (v *view) allowed(context.Context) (State, string) {
 		return Skipped, "the Service has no endpoint that a policy could apply to"
 	}
 	for _, e := range v.ends {
-		i := slices.IndexFunc(v.pods, func(p objects.Pod) bool { return p.Metadata.UID == e.uid })
+		i := slices.IndexFunc(v.pods, func(p workload.Pod) bool { return p.Metadata.UID == e.uid })
 		if i < 0 {
 			continue
 		}

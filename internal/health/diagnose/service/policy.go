@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // Policy has the used fields of a NetworkPolicy.
@@ -49,7 +49,7 @@ func selectorLabels(s *kube.Selector) string {
 }
 
 // covers reports whether a rule is about a port of a pod.
-func (r Rule) covers(p SlicePort, pod objects.Pod) bool {
+func (r Rule) covers(p SlicePort, pod workload.Pod) bool {
 	if len(r.Ports) == 0 {
 		return true
 	}
@@ -63,7 +63,7 @@ func (r Rule) covers(p SlicePort, pod objects.Pod) bool {
 			return true
 		case err == nil && int(p.Port) >= first && int(p.Port) <= max(first, allowed.EndPort):
 			return true
-		case err != nil && slices.ContainsFunc(pod.Ports(), func(c objects.ContainerPort) bool {
+		case err != nil && slices.ContainsFunc(pod.Ports(), func(c workload.ContainerPort) bool {
 			return c.Name == string(allowed.Port) && c.ContainerPort == p.Port
 		}):
 			return true
@@ -95,7 +95,7 @@ func which(noun string, s *kube.Selector) string {
 }
 
 // selecting returns the policies of a type that select a pod.
-func selecting(policies []Policy, pod objects.Pod, kind string) (names []string) {
+func selecting(policies []Policy, pod workload.Pod, kind string) (names []string) {
 	for _, p := range policies {
 		if slices.Contains(p.Spec.PolicyTypes, kind) && p.Spec.PodSelector.Matches(pod.Metadata.Labels) {
 			names = append(names, p.Metadata.Name)
@@ -113,7 +113,7 @@ type restriction struct {
 
 // restrict returns whom policies let connect to a port of a pod. It returns ok false if all
 // clients may.
-func restrict(policies []Policy, pod objects.Pod, port SlicePort) (r restriction, ok bool) {
+func restrict(policies []Policy, pod workload.Pod, port SlicePort) (r restriction, ok bool) {
 	for _, p := range policies {
 		about := len(p.Spec.PolicyTypes) == 0 || slices.Contains(p.Spec.PolicyTypes, "Ingress")
 		if !about || !p.Spec.PodSelector.Matches(pod.Metadata.Labels) {

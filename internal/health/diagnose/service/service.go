@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // Cluster is where a Service is.
@@ -28,7 +29,7 @@ type Cluster struct {
 	DNS    netip.AddrPort
 	Domain string // cluster.local
 	// Client is a pod from which connections are tried, instead of from a test pod on each node.
-	Client *objects.Pod
+	Client *workload.Pod
 }
 
 // Address is a node with its address.
@@ -50,7 +51,7 @@ type view struct {
 	Cluster
 	service  Service
 	slices   []Slice
-	pods     []objects.Pod
+	pods     []workload.Pod
 	warnings map[string][]string // about pods
 	policies []Policy
 	cluster  map[string]diagnose.Node
@@ -142,11 +143,11 @@ func (v *view) read(ctx context.Context) (err error) {
 	}
 	namespace := v.service.Metadata.Namespace
 	if selector := v.service.selector(); selector != "" {
-		if v.pods, err = objects.List[objects.Pod](ctx, v.API, kube.In(kube.Pods, namespace), url.Values{"labelSelector": {selector}}); err != nil {
+		if v.pods, err = objects.List[workload.Pod](ctx, v.API, kube.In(kube.Pods, namespace), url.Values{"labelSelector": {selector}}); err != nil {
 			return err
 		}
 	}
-	if slices.ContainsFunc(v.pods, func(p objects.Pod) bool { return !p.Ready() }) {
+	if slices.ContainsFunc(v.pods, func(p workload.Pod) bool { return !p.Ready() }) {
 		if v.warnings, err = objects.Warnings(ctx, v.API, namespace, "Pod"); err != nil {
 			return err
 		}

@@ -15,16 +15,16 @@ import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/health/diagnose"
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 const noAnswer, refused = "no answer", "connection refused"
 
 // pod is a pod with the ports on which its programs listen.
 type pod struct {
-	objects.Pod
+	workload.Pod
 	listens []service.Socket
 	silent  bool // drops packets
 }
@@ -38,7 +38,7 @@ type world struct {
 	services       []*service.Service
 	pods           []*pod
 	policies       []string
-	client         *objects.Pod      // of namespace front, from which connections are tried
+	client         *workload.Pod     // of namespace front, from which connections are tried
 	clientPolicies string            // of that namespace
 	clientDNS      bool              // they allow it
 	lists          map[string]string // other lists, by resource, as JSON
@@ -78,7 +78,7 @@ func (w *world) add(name, node, address string) {
 	p := &pod{listens: []service.Socket{{Network: "tcp", At: netip.MustParseAddrPort("[::]:8080")}}}
 	p.Metadata.Meta = kube.Meta{Namespace: "shop", Name: name, UID: "uid-" + name, Labels: map[string]string{"app": "web"}}
 	p.Spec.NodeName, p.Status.PodIP, p.Status.Phase = node, address, "Running"
-	p.Spec.Containers = []objects.ContainerSpec{{Name: "web", Ports: []objects.ContainerPort{{Name: "http", Protocol: "TCP", ContainerPort: 8080}}}}
+	p.Spec.Containers = []workload.ContainerSpec{{Name: "web", Ports: []workload.ContainerPort{{Name: "http", Protocol: "TCP", ContainerPort: 8080}}}}
 	p.Status.Conditions = kube.Conditions{{Type: "PodScheduled", Status: "True"}, {Type: "Ready", Status: "True"}}
 	w.pods = append(w.pods, p)
 }
@@ -329,7 +329,7 @@ func (w *world) proxier(node string) service.Proxier {
 
 // from has connections tried from the pod front/app-1 on n-1.
 func (w *world) from() {
-	w.client = &objects.Pod{Metadata: kube.ManagedMeta{Meta: kube.Meta{Namespace: "front", Name: "app-1", UID: "uid-app-1", Labels: map[string]string{"app": "frnt"}}}}
+	w.client = &workload.Pod{Metadata: kube.ManagedMeta{Meta: kube.Meta{Namespace: "front", Name: "app-1", UID: "uid-app-1", Labels: map[string]string{"app": "frnt"}}}}
 	w.client.Spec.NodeName = "n-1"
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose/objects"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -62,7 +63,7 @@ type view struct {
 	namespace string
 	now       time.Time
 	nodes     map[string]diagnose.Node
-	pods      []objects.Pod
+	pods      []workload.Pod
 	warnings  map[string][]string
 
 	report Report
@@ -79,14 +80,14 @@ func Diagnose(ctx context.Context, api objects.Getter, namespace string, now tim
 	for _, n := range nodes {
 		v.nodes[n.Metadata.Name] = n
 	}
-	if v.pods, err = objects.List[objects.Pod](ctx, api, kube.In(kube.Pods, namespace), nil); err != nil {
+	if v.pods, err = objects.List[workload.Pod](ctx, api, kube.In(kube.Pods, namespace), nil); err != nil {
 		return v.report, err
 	}
 	if v.warnings, err = objects.Warnings(ctx, api, namespace, "Pod"); err != nil {
 		v.unread(err)
 	}
 	for _, find := range []func(context.Context) error{
-		v.apiServices, v.webhooks, v.podsLeft, v.claims, v.volumes, v.attachments, v.ordinary, v.custom, v.namespaces,
+		v.apiServices, v.webhooks, v.podsLeft, v.workloads, v.claims, v.volumes, v.attachments, v.ordinary, v.custom, v.namespaces,
 	} {
 		if err := find(ctx); err != nil {
 			v.unread(err)
@@ -135,7 +136,7 @@ func object(kind string, m kube.ManagedMeta) diagnose.Object {
 }
 
 // podsLeft finds pods that do not end, and pods that do not start.
-func (v *view) podsLeft(context.Context) error {
+func (v *view) podsLeft(ctx context.Context) error {
 	for _, p := range v.pods {
 		o := object("pod", p.Metadata)
 		switch {
@@ -150,16 +151,48 @@ func (v *view) podsLeft(context.Context) error {
 			f := faults.Found(fault.PodPending, cause.Says)
 			f.Remedy = cause.Remedy
 			v.found(o, f, nil)
+		case !p.Completed():
+			if cause := p.NotReady(v.warnings[p.Metadata.String()]); cause != nil && cause.Final {
+				f := diagnose.About("", fault.PodCrashing, cause.Says, p.CrashLog(v.get(ctx), 5)...)
+				f.Remedy = cause.Remedy
+				v.found(o, f, nil)
+			}
 		}
 	}
 	return nil
 }
 
+func (v *view) get(ctx context.Context) kube.Get {
+	return func(path string) ([]byte, error) { return v.Get(ctx, path) }
+}
+
+// workloads finds those whose pods cannot be created, and StatefulSets that do not replace a broken pod.
+func (v *view) workloads(ctx context.Context) error {
+	var lacking []workload.Workload
+	err := workload.Each(v.get(ctx), v.namespace, func(w workload.Workload) {
+		if w.Available() < w.Wanted() {
+			lacking = append(lacking, w)
+		}
+	})
+	for _, w := range lacking {
+		problem, err := workload.Explain(v.get(ctx), w)
+		if err != nil {
+			return err
+		}
+		if problem.Final && (problem.Pod == nil || w.Outdates(*problem.Pod)) {
+			f := diagnose.About("", fault.WorkloadNotReady, problem.Reason)
+			f.Remedy = problem.Remedy
+			v.found(object(strings.ToLower(w.Kind), w.Metadata), f, nil)
+		}
+	}
+	return err
+}
+
 // notEnded explains a pod that was to end long ago.
-func (v *view) notEnded(o diagnose.Object, p objects.Pod) {
+func (v *view) notEnded(o diagnose.Object, p workload.Pod) {
 	name := p.Spec.NodeName
 	node, exists := v.nodes[name]
-	runs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c objects.Container) bool { return c.State.Running != nil })
+	runs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c workload.Container) bool { return c.State.Running != nil })
 	switch {
 	case exists && node.Lost() != nil:
 		v.found(o, faults.Found(fault.PodNodeLost, fmt.Sprintf("node %s does not report to the API server", name)), map[string]string{"NODE": name})

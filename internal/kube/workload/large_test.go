@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package upgrade_test
+package workload_test
 
 import (
 	"testing"
 
 	"github.com/muster-project/muster/internal/kube/kubetest"
-	"github.com/muster-project/muster/phases/upgrade"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 func TestWorkloadsWithLargePods(t *testing.T) {
-	w, err := upgrade.ReadWorkloads(kubetest.Pods(150, 200_000))
+	w, err := workload.Read(kubetest.Pods(150, 200_000))
 	if err != nil || len(w.Pods) != 150 || w.Pods[0].Metadata.Annotations != nil {
 		t.Errorf("%d pods, %v", len(w.Pods), err)
 	}
@@ -18,8 +18,8 @@ func TestWorkloadsWithLargePods(t *testing.T) {
 
 func TestWorkloadsOnManyPages(t *testing.T) {
 	const pods = 15_000
-	w, err := upgrade.ReadWorkloads(kubetest.Pods(pods, 0))
-	if err != nil || len(w.Pods) != pods || len(w.Drains())+len(w.Unsettled()) > 0 {
+	w, err := workload.Read(kubetest.Pods(pods, 0))
+	if err != nil || len(w.Pods) != pods || len(w.Below(w.Wanted())) > 0 {
 		t.Errorf("%d pods, %v", len(w.Pods), err)
 	}
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package objects_test
+package workload_test
 
 import (
 	"encoding/json"
 	"strings"
 	"testing"
 
-	"github.com/muster-project/muster/internal/health/diagnose/objects"
+	"github.com/muster-project/muster/internal/kube/workload"
 )
 
 // Each reason for which a pod is not ready has a sentence and a remedy.
@@ -41,7 +41,7 @@ func TestNotReady(t *testing.T) {
 		{`{"phase": "Pending", "initContainerStatuses": [{"name": "wait", "state": {"running": {}}}], "containerStatuses": [{"name": "web", "state": {"waiting": {"reason": "PodInitializing"}}}]}`,
 			"init container wait has not completed", "`kubectl -n shop logs web-1 -c wait`"},
 	} {
-		var p objects.Pod
+		var p workload.Pod
 		if err := json.Unmarshal([]byte(`{"metadata": {"namespace": "shop", "name": "web-1"}, "spec": {"nodeName": "w-1"}, "status": `+c.status+`}`), &p); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package eviction
+package workload
 
 import (
 	"fmt"
@@ -21,9 +21,6 @@ type Budget struct {
 		Conditions                                                       kube.Conditions
 	}
 }
-
-// BudgetsPath is where the API server has the budgets of all namespaces.
-const BudgetsPath = kube.Budgets
 
 func (b Budget) String() string {
 	return fmt.Sprintf("PodDisruptionBudget %s/%s", b.Metadata.Namespace, b.Metadata.Name)

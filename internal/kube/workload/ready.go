@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package workload
 
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,8 @@ import (
 type Cause struct {
 	Says   string // what follows the pod's name and a colon
 	Remedy string
+	// Final is set if waiting is unlikely to help.
+	Final bool
 }
 
 // NotReady returns why the pod is not ready, or nil if it is. events are warnings about it, the
@@ -32,38 +35,38 @@ func (p Pod) notReady(events []string) Cause {
 	scheduled := p.Status.Conditions.Of("PodScheduled")
 	switch {
 	case p.Metadata.Deleting():
-		return Cause{"it is being deleted", "if it stays, `muster diagnose stuck NAMESPACE` names the reason"}
+		return Cause{Says: "it is being deleted", Remedy: "if it stays, `muster diagnose stuck NAMESPACE` names the reason"}
 	case p.Status.Phase == "Succeeded":
-		return Cause{"it has completed", "a program that has exited serves no requests: run a long-running program, for example in a Deployment"}
+		return Cause{Says: "it has completed", Remedy: "a program that has exited serves no requests: run a long-running program, for example in a Deployment"}
 	case p.Status.Phase == "Failed":
-		return Cause{"it has failed" + after(p.Status.Reason, p.Status.Message),
-			"its controller creates another pod; `kubectl -n NAMESPACE delete pod POD` deletes what is left of this one"}
+		return Cause{Says: "it has failed" + after(p.Status.Reason, p.Status.Message),
+			Remedy: "its controller creates another pod; `kubectl -n NAMESPACE delete pod POD` deletes what is left of this one"}
 	case scheduled.Status == "False":
 		return unscheduled(scheduled)
 	}
 	for _, c := range p.Status.InitContainerStatuses {
 		if c.State.Running != nil && !c.Ready {
-			return Cause{"init container " + c.Name + " has not completed", "`kubectl -n NAMESPACE logs POD -c " + c.Name + "` shows what it waits for"}
+			return Cause{Says: "init container " + c.Name + " has not completed", Remedy: "`kubectl -n NAMESPACE logs POD -c " + c.Name + "` shows what it waits for"}
 		}
 	}
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+	for _, c := range p.Containers() {
 		if cause := c.notReady(events); cause != nil {
 			return *cause
 		}
 	}
 	if gates := p.Status.Conditions.Of("Ready"); gates.Reason == "ReadinessGatesNotReady" {
-		return Cause{"it waits for a readiness gate" + after("", gates.Message), "start the program that sets this condition, such as the controller of a load balancer"}
+		return Cause{Says: "it waits for a readiness gate" + after("", gates.Message), Remedy: "start the program that sets this condition, such as the controller of a load balancer"}
 	}
 	if p.Spec.NodeName != "" && len(p.Status.ContainerStatuses) > 0 {
-		return Cause{"its node " + p.Spec.NodeName + " does not report", "`muster status` names what is wrong with the node"}
+		return Cause{Says: "its node " + p.Spec.NodeName + " does not report", Remedy: "`muster status` names what is wrong with the node"}
 	}
-	return Cause{"it has not been started" + lastOf(events), "`muster status` names what is wrong with the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
+	return Cause{Says: "it has not been started" + lastOf(events), Remedy: "`muster status` names what is wrong with the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }
 
 // Starting reports whether the pod has a node and may only need more time, such as for a large
 // image or for an init container.
 func (p Pod) Starting() bool {
-	return p.Spec.NodeName != "" && !slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c Container) bool {
+	return p.Spec.NodeName != "" && !slices.ContainsFunc(p.Containers(), func(c Container) bool {
 		return c.Crashed() || c.State.Waiting != nil && waitsFor(c.State.Waiting.Reason) != ""
 	})
 }
@@ -93,22 +96,30 @@ func (c Container) notReady(events []string) *Cause {
 	case c.Ready, c.State.Terminated != nil && c.State.Terminated.ExitCode == 0:
 		return nil // the latter is an init container that is done
 	case waiting != nil && waitsFor(waiting.Reason) != "":
-		return &Cause{name + " does not start" + after(waiting.Reason, waiting.Message), waitsFor(waiting.Reason)}
+		return &Cause{Says: name + " does not start" + after(waiting.Reason, waiting.Message), Remedy: waitsFor(waiting.Reason), Final: true}
 	case exit != nil && c.State.Running == nil:
 		says := fmt.Sprintf("%s has ended %s, the last time with %s", name, Times(max(c.RestartCount, 1)), exit)
 		if exit.Reason == "StartError" { // other messages are what the program has written
 			says += after(exit.Message)
 		}
-		return &Cause{says,
-			"`kubectl -n NAMESPACE logs POD -c " + c.Name + " --previous` has its last lines" + outOfMemory(*exit)}
+		return &Cause{Says: says,
+			Remedy: "`kubectl -n NAMESPACE logs POD -c " + c.Name + " --previous` has its last lines" + outOfMemory(*exit), Final: c.RestartCount >= crashLoop}
 	case c.State.Running != nil:
 		probe := slices.DeleteFunc(slices.Clone(events), func(e string) bool { return !strings.Contains(e, "probe failed") })
-		return &Cause{name + " runs and is not ready" + lastOf(probe), "correct what the probe tests, or the probe; `kubectl -n NAMESPACE describe pod POD` has its results"}
+		return &Cause{Says: name + " runs and is not ready" + lastOf(probe), Remedy: "correct what the probe tests, or the probe; `kubectl -n NAMESPACE describe pod POD` has its results"}
+	case len(events) > 0 && missingVolume.MatchString(events[len(events)-1]):
+		return &Cause{Says: name + " does not start" + lastOf(events), Remedy: waitsFor("CreateContainerConfigError"), Final: true}
 	case waiting != nil && waiting.Reason == "PodInitializing":
 		return nil // an init container is the reason
 	}
-	return &Cause{name + " does not start yet" + lastOf(events), "if it stays so, `muster status` tests whether pods start on the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
+	return &Cause{Says: name + " does not start yet" + lastOf(events), Remedy: "if it stays so, `muster status` tests whether pods start on the node; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }
+
+// crashLoop is the number of restarts after which a container is not expected to recover. The kubelet makes them within a minute.
+const crashLoop = 3
+
+// missingVolume matches the kubelet's warning about a ConfigMap or a Secret that a pod mounts.
+var missingVolume = regexp.MustCompile(`^FailedMount: .* not found$`)
 
 func outOfMemory(e Exit) string {
 	if e.Reason == "OOMKilled" {
@@ -169,11 +180,11 @@ func unscheduled(c kube.Condition) Cause {
 	message, _, _ := strings.Cut(c.Message, " preemption: ")
 	for _, o := range obstacles {
 		if strings.Contains(message, o.says) {
-			return Cause{"no node can run the pod" + after("", message), o.remedy}
+			return Cause{Says: "no node can run the pod" + after("", message), Remedy: o.remedy}
 		}
 	}
 	if message == "" {
-		return Cause{"no node can run the pod, and the scheduler has not reported why", "`muster status` shows whether the scheduler runs"}
+		return Cause{Says: "no node can run the pod, and the scheduler has not reported why", Remedy: "`muster status` shows whether the scheduler runs"}
 	}
-	return Cause{"no node can run the pod" + after("", message), "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` shows the details"}
+	return Cause{Says: "no node can run the pod" + after("", message), Remedy: "correct what the scheduler reports; `kubectl -n NAMESPACE describe pod POD` shows the details"}
 }

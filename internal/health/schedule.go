@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// stage is a part of a look. Its value is the share of the time after which it ends, so that one that hangs leaves some to the others.
+type stage float64
+
+const (
+	askingHosts   stage = 0.40
+	askingServers stage = 0.52
+	startingPods  stage = 0.74
+	startingAlone stage = 0.82 // pods without the API
+	connecting    stage = 0.94
+	explaining    stage = 1
+)
+
+// schedule divides the time of a look among its stages. A nil one sets no limits.
+type schedule struct {
+	begun time.Time
+	usual time.Duration
+
+	once  sync.Once
+	paced chan struct{} // is closed when total is known
+	total time.Duration
+}
+
+// newSchedule returns nil for a zero deadline. Slow logins do not take all of the time, and each host adds some.
+func newSchedule(deadline time.Time, hosts int) *schedule {
+	if deadline.IsZero() {
+		return nil
+	}
+	const least, perHost = 16 * time.Second, 5 * time.Second / podsPerSecond
+	return &schedule{begun: time.Now(), usual: max(time.Until(deadline), least) + time.Duration(hosts)*perHost, paced: make(chan struct{})}
+}
+
+// answered notes how long a host has taken for a simple command. If even the first one was slow, all are slow rather than
+// hung, and get more time.
+func (s *schedule) answered(took time.Duration) {
+	if s == nil {
+		return
+	}
+	const commands, most = 100, 6 // that a look takes as long as; times the usual
+	s.once.Do(func() {
+		s.total = min(max(s.usual, commands*took), most*s.usual)
+		close(s.paced)
+	})
+}
+
+// during returns the context of a stage after a host has answered, or none has.
+func (s *schedule) during(ctx context.Context, st stage) (context.Context, context.CancelFunc) {
+	if s == nil {
+		return context.WithCancel(ctx)
+	}
+	s.answered(0)
+	limit := time.Duration(float64(s.total) * float64(st))
+	return context.WithDeadlineCause(ctx, s.begun.Add(limit), lateError(limit))
+}
+
+// first returns the context of the first command on a host. It has most of the time unless another host answers.
+func (s *schedule) first(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s == nil {
+		return context.WithCancel(ctx)
+	}
+	limit := time.Duration(float64(s.usual) * float64(startingAlone))
+	ctx, stop := context.WithTimeoutCause(ctx, limit, lateError(limit))
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-s.paced:
+			asking, stop := s.during(ctx, askingHosts)
+			defer stop()
+			<-asking.Done()
+			cancel(context.Cause(asking))
+		case <-ctx.Done():
+			cancel(nil)
+		}
+	}()
+	return ctx, stop
+}
+
+// lateError is the cause of a stage's end.
+type lateError time.Duration
+
+func (e lateError) Error() string {
+	return "no answer within " + time.Duration(e).Round(time.Second).String()
+}
+
+// Unwrap returns context.DeadlineExceeded.
+func (lateError) Unwrap() error { return context.DeadlineExceeded }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-project/muster/internal/health/diagnose"
+	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/inventory"
+)
+
+// hung is a cluster in which nothing but systemctl answers, and on one host not even that.
+type hung struct {
+	Hosts
+	slowness time.Duration
+}
+
+func (h hung) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if host != "w-2" && argv[0] == "systemctl" {
+		time.Sleep(h.slowness)
+		return []byte(strings.Repeat("active\n", len(argv)-2)), nil
+	}
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+func (hung) StartPod(ctx context.Context, _ string, _ connectivity.Reservation) (diagnose.Pod, error) {
+	<-ctx.Done()
+	return diagnose.Pod{}, context.Cause(ctx)
+}
+
+func (hung) Await(ctx context.Context, _ string, _ step.Condition) (*step.Event, error) {
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+func TestLookEndsAtItsDeadline(t *testing.T) {
+	inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.37.3\nhosts:\n" +
+		"- {name: cp-1, address: 10.0.0.1, roles: [control-plane, etcd]}\n- {name: w-2, address: 10.0.0.2, roles: [worker]}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for slowness, want := range map[time.Duration]time.Duration{0: 27 * time.Second, time.Second: 100 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			st, err := Look(t.Context(), inv, hung{slowness: slowness}, Sources{Deadline: begun.Add(27 * time.Second)})
+			if took := time.Since(begun).Round(time.Second); err != nil || st.Healthy || st.Hosts[1].Asked || took != want {
+				t.Errorf("after %s, want %s: %v, %v", took, want, st.Problems(), err)
+			}
+		})
+	}
+}
