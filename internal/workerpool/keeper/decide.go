@@ -224,6 +224,7 @@ func (v view) resize(r *workerpool.Record) {
 		slices.Sort(free)
 		room, full, r.Strays = v.pool.Max-len(r.Members)-len(free), "the pool has as many machines as max allows", brief(prose.ShortList(free))
 	}
+	wanted += v.takeBack(r, r.Target(v.pool)-wanted)
 	missing := r.Target(v.pool) - wanted
 	if missing > 0 && missing > room && wanted == len(r.Members) {
 		r.Problem = cmp.Or(r.Problem, full)
@@ -240,6 +241,18 @@ func (v view) resize(r *workerpool.Record) {
 	if missing < 0 {
 		v.shrink(r, -missing)
 	}
+}
+
+// takeBack keeps up to so many members that were to leave and whose reset has not begun, and returns their number.
+func (v view) takeBack(r *workerpool.Record, missing int) (kept int) {
+	for i, m := range r.Members {
+		intact := m.Phase == workerpool.Leaving && v.nodes[m.Name].Ready() && !m.Revoked && !v.revoked[m.Name] && v.listed(m)
+		if intact && kept < missing && !r.External {
+			r.Members[i].Enter(workerpool.Ready, v.now)
+			kept++
+		}
+	}
+	return kept
 }
 
 // shrink dismisses the members whose loss costs least: those without pods, then silent ones, then the newest.

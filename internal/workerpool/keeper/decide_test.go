@@ -119,16 +119,22 @@ func TestShrinkingSparesAMemberInMaintenance(t *testing.T) {
 	cordoned.Spec.Unschedulable = true
 	v.nodes["p-0"] = cordoned
 	r.Size--
-	if v.after(time.Hour, r); r.Members[0].Phase != workerpool.Ready || r.Members[8].Phase != workerpool.Leaving {
+	if v.after(time.Minute, r); r.Members[0].Phase != workerpool.Ready || r.Members[8].Phase != workerpool.Leaving {
 		t.Errorf("%+v", r)
+	}
+	if v.after(time.Hour, r); len(r.In(workerpool.Ready)) != 9 {
+		t.Errorf("the member that has not left yet is not the substitute: %+v", r)
 	}
 }
 
-func TestMemberThatReturnsLateIsDrained(t *testing.T) {
-	v, r := fullPool(1)
-	v.after(time.Hour, r)
-	v.setReady("p-0", true)
-	if v.after(time.Hour, r); r.Members[0].Phase != workerpool.Leaving {
-		t.Errorf("%+v", r.Members[0])
+func TestMemberThatReturnsLateIsDrainedIfItHasASubstitute(t *testing.T) {
+	for most, want := range map[int]workerpool.Phase{9: workerpool.Ready, 10: workerpool.Leaving} {
+		v, r := fullPool(1)
+		v.pool.Max = most
+		v.after(time.Hour, r)
+		v.setReady("p-0", true)
+		if v.after(time.Hour, r); r.Members[0].Phase != want {
+			t.Errorf("with max %d: %+v", most, r.Members[0])
+		}
 	}
 }

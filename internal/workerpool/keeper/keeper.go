@@ -109,7 +109,7 @@ func (k *Keeper) Pass(ctx context.Context) (time.Duration, error) {
 
 // busy reports whether a member is expected to advance soon.
 func (p *pass) busy(m workerpool.Member) bool {
-	return m.Phase != workerpool.Ready && m.Problem == "" && !p.mayAppear(m)
+	return (m.Phase != workerpool.Ready || p.nodes[m.Name].Draining()) && m.Problem == "" && !p.mayAppear(m)
 }
 
 func (p *pass) record() workerpool.Record { return p.records.Pools[p.Pool.Name] }

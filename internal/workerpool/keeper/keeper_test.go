@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -170,11 +171,33 @@ func TestBudgetsAndVolumesKeepAMember(t *testing.T) {
 	if has := nodes[members[1].Name].Metadata.Annotations; err != nil || has["cluster-autoscaler.kubernetes.io/scale-down-disabled"] != "true" || len(w.running) != 2 {
 		t.Fatalf("%d machines, and the annotations %v: %v", len(w.running), has, err)
 	}
+	w.scale(2)
+	if nodes, err = w.store.Nodes(t.Context()); err != nil || len(w.record().In(workerpool.Ready)) != 2 || nodes[members[0].Name].Spec.Unschedulable || len(w.running) != 2 {
+		t.Fatalf("the leaving member was not taken back: %+v, %v", w.record(), err)
+	}
 	for _, path := range []string{volume, budget} {
 		w.delete(path)
 	}
 	w.scale(0)
 	w.wantSettled(0)
+}
+
+// The operator's commands do not touch a member whose reset may have begun.
+func TestDrainedMemberIsLeftOut(t *testing.T) {
+	w := newWorld(t, 1, 1, withDriver)
+	name := w.scale(1)[0].Name
+	_, err := w.store.Update(t.Context(), "batch", func(r *workerpool.Record) error {
+		r.Members[0].Phase, r.Members[0].Problem = workerpool.Leaving, "an earlier drain was blocked"
+		return nil
+	})
+	must(t, err)
+	for _, cordoned := range []bool{false, true} {
+		w.patch(kube.Object(kube.Nodes, "", name), fmt.Sprintf(`{"spec": {"unschedulable": %t}}`, cordoned))
+		r, err := w.tryApply()
+		if must(t, err); slices.Contains(r.Plan.Hosts(), name) == cordoned {
+			t.Errorf("cordoned: %t; the plan has %q", cordoned, r.Plan.Hosts())
+		}
+	}
 }
 
 func TestUnhealthyMemberTakesNoPods(t *testing.T) {
