@@ -22,9 +22,10 @@ import (
 )
 
 var (
-	campaignSeed    = flag.Uint64("seed", 1, "of the faults and changes that TestCampaign draws")
-	campaignFaults  = flag.Int("faults", 30, "how many faults TestCampaign draws")
-	campaignChanges = flag.Int("changes", 5, "how many harmful changes TestCampaign draws")
+	campaignSeed     = flag.Uint64("seed", 1, "of the faults and changes that TestCampaign draws")
+	campaignFaults   = flag.Int("faults", 30, "how many faults TestCampaign draws")
+	campaignChanges  = flag.Int("changes", 5, "how many harmful changes TestCampaign draws")
+	campaignHarmless = flag.Int("harmless", 3, "how many harmless changes TestCampaign draws")
 )
 
 type campaign struct {
@@ -33,6 +34,7 @@ type campaign struct {
 	whole    string // the inventory with all machines
 	image    string // of the judge's application
 	outcomes map[string]int
+	hasShop  bool
 	// broken is set while the cluster has not recovered from a fault, so that later results would mean nothing.
 	broken bool
 }
@@ -90,16 +92,16 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful changes.
+// TestCampaign damages a cluster in ways that are generated from its plan, and applies harmful and harmless changes beside applications.
 func TestCampaign(t *testing.T) {
-	newCampaign(t, "e2e-campaign").draw(t, *campaignSeed, *campaignFaults, *campaignChanges)
+	newCampaign(t, fmt.Sprint("e2e-campaign-", *campaignSeed)).draw(t, *campaignSeed, *campaignFaults, *campaignChanges, *campaignHarmless)
 }
 
 // TestShortCampaign is the part of the campaign that CI has time for.
 func TestShortCampaign(t *testing.T) {
 	c := newCampaign(t, "e2e-short")
-	c.draw(t, 1, 3, 0)
-	c.draw(t, 2, 2, 0)
+	c.draw(t, 1, 3, 0, 0)
+	c.draw(t, 2, 2, 0, 0)
 	c.addSecondWorker(t)
 	c.harm(t, harmfulChange{
 		yaml:  "scheduler: {extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]}",
@@ -108,7 +110,7 @@ func TestShortCampaign(t *testing.T) {
 }
 
 // draw runs numbered subtests. A seed always has the same order, so -run can repeat one of them.
-func (c *campaign) draw(t *testing.T, seed uint64, faults, changes int) {
+func (c *campaign) draw(t *testing.T, seed uint64, faults, changes, harmless int) {
 	defer func() { t.Logf("after seed %d: %v", seed, c.outcomes) }()
 	run := func(name string, test func(*testing.T)) {
 		t.Run(strings.NewReplacer("/", "_", "\n", " ").Replace(name), test)
@@ -122,14 +124,22 @@ func (c *campaign) draw(t *testing.T, seed uint64, faults, changes int) {
 	for i, group := range grouped(damages[:min(faults, len(damages))]) {
 		run(fmt.Sprintf("faults %03d %s", i, group[0].name), func(t *testing.T) { c.damage(t, group...) })
 	}
-	if changes > 0 {
-		c.addSecondWorker(t)
+	if changes+harmless > 0 {
+		c.openShop(t)
 	}
 	all := harmfulChanges()
+	states := rand.New(rand.NewPCG(seed, 3))
 	moments := rand.New(rand.NewPCG(seed, 2))
 	for i, k := range rand.New(rand.NewPCG(seed, 1)).Perm(len(all))[:min(changes, len(all))] {
 		all[k].first = drawInterruption(moments)
-		run(fmt.Sprintf("change %02d %s%s", i, all[k].yaml, all[k].dropIn), func(t *testing.T) { c.harm(t, all[k]) })
+		all[k].state = oddStates[states.IntN(len(oddStates))]
+		run(fmt.Sprintf("change %02d %s%s in %s", i, all[k].yaml, all[k].dropIn, all[k].state.name), func(t *testing.T) { c.harm(t, all[k]) })
+	}
+	good := harmlessChanges()
+	states = rand.New(rand.NewPCG(seed, 5))
+	for i, k := range rand.New(rand.NewPCG(seed, 4)).Perm(len(good))[:min(harmless, len(good))] {
+		state, meanwhile := oddStates[states.IntN(len(oddStates))], states.IntN(2) == 0
+		run(fmt.Sprintf("harmless %02d %s in %s", i, good[k], state.name), func(t *testing.T) { c.harmless(t, good[k], state, meanwhile) })
 	}
 }
 

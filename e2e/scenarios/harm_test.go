@@ -21,6 +21,7 @@ type harmfulChange struct {
 	dropIn string // of containerd
 	// first is how a first run of the change is interrupted, after which the same command is repeated. It may be nil.
 	first *interruption
+	state oddState // in which the change is applied
 }
 
 // interruption is a signal to muster, some time after it has printed a text.
@@ -77,7 +78,7 @@ func harmfulChanges() []harmfulChange {
 	add("arguments: {kube-scheduler: {%s}}", "master: https://127.0.0.1:1")
 	add("arguments: {kubelet: {%s}}", "image-credential-provider-config: /missing")
 	add("kubelet: {%s}", "maxPods: 1", "podPidsLimit: 1", "enableDebuggingHandlers: false", "runtimeRequestTimeout: 1ms", "contentType: text/plain",
-		"systemReserved: {memory: 900Gi}", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'",
+		"systemReserved: {memory: 900Gi}", "kubeReserved: {memory: 900Mi}", "podsPerCore: 2", "evictionHard: {nodefs.available: 99%}", "clusterDNS: [10.96.0.99]", "reservedSystemCPUs: '63'",
 		"cpuManagerPolicy: static", "memoryManagerPolicy: Static", "resolvConf: /missing")
 	add("modules: [%s]", "missing")
 	add("scheduler: {%s}", noNodeAllowed, "extenders: [{urlPrefix: 'http://127.0.0.1:1', filterVerb: filter}]")
@@ -108,6 +109,7 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	for _, w := range workers {
 		c.on(t, w, "touch /run/before-change")
 	}
+	leave := c.enter(t, change.state)
 	t.Log("injected at " + time.Now().Format(time.TimeOnly))
 	former := c.file(t)
 	c.edit(t, "\nhosts:\n", "\n"+change.yaml+"\nhosts:\n")
@@ -119,18 +121,22 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	}
 	r := c.run(t, "muster", "", "apply", "--yes")
 	t.Log(r)
+	leave()
 	must(t, os.WriteFile(c.inventory, []byte(former), 0o600))
 	defer c.muster(t, "apply", "--yes")
 
 	reached := slices.DeleteFunc(workers, func(w string) bool {
 		return c.on(t, w, "find /etc /root/.ssh /var/lib/kubelet/config.yaml -newer /run/before-change") == ""
 	})
-	if r.code != 0 && len(reached) > 1 {
+	if r.code != 0 && len(reached) > 1 && change.state.name != fullNode { // which admits no test pod, and so is of another kind
 		t.Errorf("the change has reached %q", reached)
 	}
 	if err := c.judge(t.Context(), t); err != nil {
 		c.broken = true
 		t.Fatalf("the cluster is left broken: %v", err)
+	}
+	if c.hasShop {
+		c.shopServes(t)
 	}
 	for _, node := range c.nodes {
 		c.on(t, node, "/usr/sbin/sshd -t") // which the judge would notice only after a reboot

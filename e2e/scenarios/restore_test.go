@@ -94,9 +94,11 @@ func TestRestoreOnNewMachine(t *testing.T) {
 	u.follow(t, "backup-and-restore.md", "Copies elsewhere", func(r *runbook) {
 		hostKey := r.on(r.t, "w-1", "mkdir /srv/muster; cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub")
 		r.edit(r.t, "\nhosts:", "\nbackup: {copies: [{sftp: 'sftp://root@nas.example.com/srv/muster', hostKey: "+hostKey+"}]}\nhosts:")
+		r.on(r.t, "cp-1", "echo 10.77.0.21 nas.example.com >> /etc/hosts")
+		printed := strings.Join(strings.Fields(r.muster(r.t, "apply").stderr), " ")
+		key := regexp.MustCompile(`ecdsa-\S+ \S+ muster-backup`).FindString(printed)
+		r.on(r.t, "w-1", "echo '"+key+"' >> /root/.ssh/authorized_keys")
 		r.do("muster apply")
-		r.admitCopies(r.t, "cp-1")
-		r.on(r.t, "cp-1", "systemctl start muster-backup")
 		r.do("muster status")
 	})
 	u.muster(t, "sample")
