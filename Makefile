@@ -134,7 +134,7 @@ race: tools ## unit tests with the race detector
 e2e: NEEDS = lab bundle $(if $(MUSTER_E2E_ALL),emulator scenarios vagrant)
 e2e: tools apiserver oracle ## the real API server, the oracles, and the life of a cluster on virtual machines
 	$(GOTEST) -vet=off ./e2e/bench/...
-	$(GO) run ./e2e/verify -page $(BIN)/verify/e2e.md $(if $(MUSTER_E2E_ALL),-release,-run '^Test(Life|ShortCampaign|ProxierOnRealKernel)$$')
+	$(GO) run ./e2e/verify -results $(BIN)/verify/e2e.csv $(if $(MUSTER_E2E_ALL),-release,-run '^Test(Life|ShortCampaign|ProxierOnRealKernel)$$')
 
 .PHONY: apiserver
 apiserver: $(BIN)/muster ## steps against the bundle's API server, as plain processes; needs no root

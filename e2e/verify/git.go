@@ -18,7 +18,7 @@ func describeTree(ctx context.Context) string {
 		return "none" // a source archive
 	}
 	name := strings.TrimSpace(string(commit))
-	if changes, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":!*.md").Output(); err != nil || len(changes) > 0 {
+	if changes, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":!*.md", ":!"+resultsFile).Output(); err != nil || len(changes) > 0 {
 		name += "+"
 	}
 	return name

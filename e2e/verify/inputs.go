@@ -69,7 +69,7 @@ func (s suite) list(ctx context.Context, root string) ([]test, error) {
 			inputs[p.Module.Path] = p.Module.Version
 			continue
 		}
-		if p.ImportPath == p.Module.Path+"/docs" { // it embeds the page with the results, which would outdate themselves
+		if p.ImportPath == p.Module.Path+"/docs" { // an edit of the manual does not outdate the results
 			continue
 		}
 		for _, name := range slices.Concat(p.GoFiles, p.SFiles, p.HFiles, p.EmbedFiles) {

@@ -59,17 +59,17 @@ func TestWhatAChangeAffects(t *testing.T) {
 }
 
 // This also finds invalid directives.
-func TestThePageIsTheRunners(t *testing.T) {
-	const page = "../../docs/scenarios.md"
+func TestTheFileIsTheRunners(t *testing.T) {
+	const file = "../../" + resultsFile
 	all, err := list(t.Context(), "../..")
-	v := verifier{all: all, page: page}
+	v := verifier{all: all, file: file}
 	err = errors.Join(err, v.load())
-	v.page = filepath.Join(t.TempDir(), "page")
+	v.file = filepath.Join(t.TempDir(), "results.csv")
 	if err := errors.Join(err, v.save()); err != nil {
 		t.Fatal(err)
 	}
-	have, _ := os.ReadFile(page)
-	if want, err := os.ReadFile(v.page); err != nil || string(have) != string(want) {
-		t.Errorf("docs/scenarios.md was edited, or lacks a change of the tests: `make verify RUN=NAME` writes it (%v)", err)
+	have, _ := os.ReadFile(file)
+	if want, err := os.ReadFile(v.file); err != nil || string(have) != string(want) {
+		t.Errorf("%s was edited, or lacks a change of the tests: `make verify RUN=NAME` writes it (%v)", resultsFile, err)
 	}
 }

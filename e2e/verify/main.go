@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command verify runs those tests on virtual machines that have not passed with the present code, and writes
-// their results to a page. A test that fails is run once more, and the page names it if it passes then.
+// their results to a CSV file. A test that fails is run once more, and the file names it if it passes then.
 // Arguments after -- are passed to the tests.
 //
 // Directives in the comment of a test function describe it:
@@ -35,7 +35,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	since := flags.String("since", "", "run only the tests that the changes since this `commit` can affect")
 	dry := flags.Bool("n", false, "list the tests that would run")
 	flags.StringVar(&v.dir, "out", "bin/verify", "`directory` for the logs")
-	flags.StringVar(&v.page, "page", "docs/scenarios.md", "`file` with the results")
+	flags.StringVar(&v.file, "results", resultsFile, "`file` with the results")
 	flags.BoolVar(&v.resume, "continue", false, "leave out the tests that have passed with the same inputs")
 	flags.IntVar(&v.cores, "cores", runtime.NumCPU(), "`number` of cores to use")
 	if err := flags.Parse(args); err != nil {
@@ -69,7 +69,7 @@ func choose(all []test, pattern string, release bool) ([]test, error) {
 		return !selected.MatchString(t.name) || t.release && !release && pattern == ""
 	})
 	if len(tests) == 0 {
-		return nil, fmt.Errorf("no test matches %q: docs/scenarios.md lists them", pattern)
+		return nil, fmt.Errorf("no test matches %q: %s lists them", pattern, resultsFile)
 	}
 	return tests, nil
 }

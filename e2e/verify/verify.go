@@ -36,17 +36,17 @@ type result struct {
 	commit, key string
 }
 
-// verifier runs tests. It keeps their results in a page, and their logs in a directory.
+// verifier runs tests. It keeps their results in a file, and their logs in a directory.
 type verifier struct {
-	commit, dir, page string
+	commit, dir, file string
 	resume            bool
 	cores             int
-	all               []test                 // the rows of the page
+	all               []test                 // the rows of the file
 	relist            func() ([]test, error) // returns them with their present keys
 	run               func(ctx context.Context, t test, dir string, log io.Writer) error
 	out               io.Writer
 
-	mu      sync.Mutex // for results and the page
+	mu      sync.Mutex // for results and the file
 	results map[string]result
 }
 

@@ -23,7 +23,7 @@ func (s script) verify(t *testing.T, dir string, resume bool, names ...string) (
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var printed strings.Builder
-	v := verifier{commit: "abc123", dir: dir, page: filepath.Join(dir, "results.md"), resume: resume, out: &printed, run: func(_ context.Context, one test, _ string, log io.Writer) error {
+	v := verifier{commit: "abc123", dir: dir, file: filepath.Join(dir, "results.csv"), resume: resume, out: &printed, run: func(_ context.Context, one test, _ string, log io.Writer) error {
 		ending := s[one.name][0]
 		s[one.name], ran = s[one.name][1:], append(ran, one.name)
 		fmt.Fprintf(log, "--- %s: %s (1.00s)\n", ending, one.name)
@@ -69,8 +69,8 @@ func TestContinuesAfterAnInterruption(t *testing.T) {
 	if _, _, err := s.verify(t, dir, true, names...); err == nil || !strings.Contains(err.Error(), "interrupted in TestB") {
 		t.Fatal(err)
 	}
-	table, err := os.ReadFile(filepath.Join(dir, "results.md"))
-	if err != nil || !strings.Contains(string(table), "| TestA | change | 1 | passed | 1 | abc123 | k |") || strings.Count(string(table), "not run") != 2 {
+	table, err := os.ReadFile(filepath.Join(dir, "results.csv"))
+	if err != nil || !strings.Contains(string(table), "TestA,change,1,passed,1,abc123,k\n") || strings.Count(string(table), "not run") != 2 {
 		t.Errorf("%v\n%s", err, table)
 	}
 	if out, ran, err := s.verify(t, dir, true, names...); err != nil || !slices.Equal(ran, names[1:]) || !strings.HasSuffix(out, "3 passed, 0 failed\n") {
@@ -96,7 +96,7 @@ func TestSharesTheCores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tests := []test{{name: "A", cores: 1, key: "k"}, {name: "B", cores: 1}, {name: "C", cores: 1}, {name: "Sleeps"}, {name: "Wide", cores: 4}}
 		starts, begun := map[string]time.Duration{"Wide": 0, "Sleeps": time.Hour, "A": time.Hour, "B": time.Hour, "C": 2 * time.Hour}, time.Now()
-		v := verifier{commit: "abc", dir: dir, page: dir + "/page", cores: 2, out: io.Discard}
+		v := verifier{commit: "abc", dir: dir, file: dir + "/results.csv", cores: 2, out: io.Discard}
 		v.relist = func() ([]test, error) { return tests[1:], nil }
 		v.run = func(_ context.Context, one test, _ string, log io.Writer) error {
 			if got := time.Since(begun); got != starts[one.name] {

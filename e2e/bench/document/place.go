@@ -73,7 +73,7 @@ func commit(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("ask git for the commit: %w; run this inside the source tree", err)
 	}
-	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--untracked-files=no", "--", ":/", ":/!*.md").Output()
+	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--untracked-files=no", "--", ":/", ":/!*.md", ":/!e2e/results.csv").Output()
 	if err != nil {
 		return "", fmt.Errorf("ask git for changes: %w", err)
 	}
