@@ -186,30 +186,30 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 
 .PHONY: bench
 bench: NEEDS = lab bundle ansible
-bench: tools $(BIN)/muster ## the numbers of docs/benchmarks.md
-	$(GO) run ./e2e/bench -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/outages -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/upgrade -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/daily -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/pools -out docs/benchmarks.md
-	$(GO) run ./e2e/bench/fleet --out docs/benchmarks.md
-	$(GO) run ./e2e/bench/fleet --growth --out docs/benchmarks.md
-	$(GO) run ./e2e/bench/proxier -out docs/benchmarks.md
+bench: tools $(BIN)/muster ## the numbers of docs/development/benchmarks.md
+	$(GO) run ./e2e/bench -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/outages -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/upgrade -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/daily -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/pools -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/fleet --out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/fleet --growth --out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/proxier -out docs/development/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers
-	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/benchmarks.md
+	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/development/benchmarks.md
 
 .PHONY: conformance
-conformance: tools ## upstream's [Conformance] and network specs: docs/conformance.md
-	$(GO) run ./e2e/conformance -out docs/conformance.md
+conformance: tools ## upstream's [Conformance] and network specs: docs/development/conformance.md
+	$(GO) run ./e2e/conformance -out docs/development/conformance.md
 
 .PHONY: shim-conformance
 shim-conformance: NEEDS = lab bundle containers
-shim-conformance: tools $(BIN)/muster ## containerd's own tests of shims: docs/shim-conformance.md
+shim-conformance: tools $(BIN)/muster ## containerd's own tests of shims: docs/development/shim-conformance.md
 	$(BIN)/muster bundle build
 	$(BIN)/muster bundle extract containerd containerd-shim-runc-v2 runc --to $(BIN)
-	$(GO) run ./e2e/conformance/shim -out docs/shim-conformance.md
-	$(GO) run ./e2e/conformance/shim -lab -only client -out docs/shim-conformance.md
-	$(GO) run ./e2e/conformance/shim -lab -only cri -run 'Cgroup|OOM|UpdateContainer|ContainerStats$$|PodSandboxStats|PidNamespace|PodUserNS' -out docs/shim-conformance.md
+	$(GO) run ./e2e/conformance/shim -out docs/development/shim-conformance.md
+	$(GO) run ./e2e/conformance/shim -lab -only client -out docs/development/shim-conformance.md
+	$(GO) run ./e2e/conformance/shim -lab -only cri -run 'Cgroup|OOM|UpdateContainer|ContainerStats$$|PodSandboxStats|PidNamespace|PodUserNS' -out docs/development/shim-conformance.md
 
 # The server is a module of its own: its dependencies are many.
 .PHONY: s3

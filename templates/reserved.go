@@ -12,7 +12,7 @@ type Reserved struct{ MilliCPU, MemoryMiB int }
 // in a pod does not stop the host's own programs.
 const reservedPIDs = "1000"
 
-// SmallControlPlaneMiB is the memory that all services of an idle control plane use; see docs/benchmarks.md.
+// SmallControlPlaneMiB is the memory that all services of an idle control plane use; see docs/development/benchmarks.md.
 const SmallControlPlaneMiB = 768
 
 // ReservedOf returns the resources to reserve on a host. They are those of managed

@@ -36,7 +36,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	flags.IntVar(&o.runs, "runs", 3, "installs of each kind")
-	flags.StringVar(&o.out, "out", "", "Markdown file whose install section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown file whose install section is replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "bench", "name of the lab; one of that name is removed first")
 	flags.DurationVar(&o.within, "within", 10*time.Minute, "how long one install, or one join, may take")
 	if err := flags.Parse(args); err != nil {

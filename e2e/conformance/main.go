@@ -45,7 +45,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	o := options{focus: regexp.MustCompile("")}
 	flags := flag.NewFlagSet("conformance", flag.ContinueOnError)
 	flags.SetOutput(errOut)
-	flags.StringVar(&o.out, "out", "", "Markdown file whose section is replaced (docs/conformance.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown file whose section is replaced (docs/development/conformance.md)")
 	flags.StringVar(&o.lab, "lab", "conformance", "name of the lab; one of that name is removed first, unless -keep")
 	flags.Func("focus", "run only specs that this regular expression matches", func(s string) (err error) {
 		o.focus, err = regexp.Compile(s)

@@ -111,7 +111,7 @@ func (m *Machine) serves() bool {
 	return m.nodeReady() && m.anyServer() != nil && (m.units[templates.EtcdService] == nil || m.reachesEtcd())
 }
 
-// checkLane is called before muster restarts or stops a unit. The limits are those of docs/architecture.md, and are
+// checkLane is called before muster restarts or stops a unit. The limits are those of docs/development/architecture.md, and are
 // not taken from the plan: one control plane, and a tenth of the workers, but at least one.
 func (m *Machine) checkLane(name string) {
 	if !m.active(name) || !interrupts(name, m.units[name]) || m.lane.excused || m.lane.down {

@@ -72,7 +72,7 @@ func systems() []system {
 	}
 }
 
-// Systems lists the systems that a machine can have. docs/lab.md describes them.
+// Systems lists the systems that a machine can have. docs/development/lab.md describes them.
 func Systems() []string {
 	var names []string
 	for _, s := range systems() {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package adopt plans how muster's services replace those of a running kubeadm cluster, and finds what is
-// in the way (docs/decisions.md). The tasks are those of an install, in
+// in the way (docs/development/decisions.md). The tasks are those of an install, in
 // another order and with steps that end kubeadm's programs.
 //
 // On hosts it owns /etc/muster/adopting, /etc/kubernetes/kubeadm, /var/lib/etcd/kubeadm-snapshot.db and

@@ -30,7 +30,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := flag.NewFlagSet("addons", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	flags.DurationVar(&o.settle, "settle", 3*time.Minute, "how long all add-ons run before their memory is read")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "addons", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -66,7 +66,7 @@ type container struct {
 
 func render(where document.Place, o options, all []result) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Add-ons\n\n`go run ./e2e/bench/addons -out docs/benchmarks.md` on commit %s; %d cores (%s),\n"+
+	fmt.Fprintf(&b, "## Add-ons\n\n`go run ./e2e/bench/addons -out docs/development/benchmarks.md` on commit %s; %d cores (%s),\n"+
 		"Linux %s, load %s before it began. One run, with two lab machines. The add-ons are switched on one after another: `muster apply` uploads the\n"+
 		"images, and waits until the pods are ready. Memory is the working set that the kubelet reports %s after the last one, in an idle cluster.\n\n"+
 		"| add-on | `muster apply`, s | pods ready after, s | container | memory, MiB | request | limit |\n|---|---|---|---|---|---|---|\n",

@@ -27,7 +27,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags := flag.NewFlagSet("daily", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	rounds := flags.Int("rounds", 5, "how often each command runs")
-	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	name := flags.String("lab", "daily", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -48,7 +48,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags.BoolVar(&o.growth, "growth", false, "only compare plan on fresh fleets of two sizes, without ansible; --hosts is 300,3000 by default")
 	flags.StringVar(&o.muster, "muster", "", "the `program`; empty builds ./cmd/muster")
 	flags.StringVar(&o.dir, "dir", "/dev/shm", "`directory` for the files of the hosts: 1 MB each")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	if err := flags.Parse(args); errors.Is(err, pflag.ErrHelp) {
 		return o, flag.ErrHelp
 	} else if err != nil {

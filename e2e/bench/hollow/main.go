@@ -42,7 +42,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.DurationVar(&o.window, "window", 15*time.Second, "how long each number of nodes, and the client that lists, are measured")
 	flags.BoolVar(&o.compare, "compare", true, "repeat two of the failures without muster's protection")
 	flags.StringVar(&o.only, "only", "", "the one `section` to measure: hollow (the curve) or avalanches")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "hollow", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err

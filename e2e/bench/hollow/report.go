@@ -28,7 +28,7 @@ func extrapolate(curve []point, nodes int, value func(point) float64) float64 {
 
 func renderCurve(where document.Place, o options, curve []point) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Hollow nodes\n\n`go run ./e2e/bench/hollow -out docs/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began.\n\n"+
+	fmt.Fprintf(&b, "## Hollow nodes\n\n`go run ./e2e/bench/hollow -out docs/development/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began.\n\n"+
 		"One control plane on a lab machine with one CPU has the settings for %d hosts. The nodes run beside it, in racks of %d: each is the kubelet of kubemark with %d pods,\n"+
 		"and has the watches and checks of flanneld, the reconciler, the proxier and the balancer. They are added until the CPUs would be %.0f %% busy, up to %d.\n"+
 		"A probe is a write of an administrator, five a second; it fails if it is refused or takes %s.\n\n",
@@ -49,7 +49,7 @@ func renderCurve(where document.Place, o options, curve []point) []byte {
 
 func renderFailures(where document.Place, o options, failures []failure) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Failures of many nodes\n\n`go run ./e2e/bench/hollow -only avalanches -out docs/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began.\n\n",
+	fmt.Fprintf(&b, "## Failures of many nodes\n\n`go run ./e2e/bench/hollow -only avalanches -out docs/development/benchmarks.md` on commit %s; %d cores (%s),\nLinux %s, load %s before it began.\n\n",
 		where.Commit, where.Cores, where.Model, where.Kernel, where.Load)
 	fmt.Fprintf(&b, "The control plane and the probes are those of [Hollow nodes](#hollow-nodes), with %d nodes. %d pods tolerate a silent node for the default of %s, and %d for only %s.\n"+
 		"The rack is silent for longer than the short timeout, and all nodes for longer than the default. The client requests %d lists at a time. \"Kubernetes'\" is the same\n"+

@@ -40,7 +40,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each value is measured")
 	flags.IntVar(&o.services, "services", 10_000, "number of Services in the second cluster")
 	flags.DurationVar(&o.each, "time", 500*time.Millisecond, "how long each value is measured")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "network", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (r result) median(path int, value func(connectivity.Speed) float64) float64
 
 func render(where document.Place, o options, all []result) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Between two nodes\n\n`go run ./e2e/bench/network -out docs/benchmarks.md` on commit %s; %d cores (%s),\n"+
+	fmt.Fprintf(&b, "## Between two nodes\n\n`go run ./e2e/bench/network -out docs/development/benchmarks.md` on commit %s; %d cores (%s),\n"+
 		"Linux %s, load %s before it began. `muster bench network` between two of three lab machines that share these cores: medians of %d rounds,\n"+
 		"each value for %s. Each Service has one endpoint. The path from host to host uses no pod network: compare the others with it.\n"+
 		"The machines' processors are the limit, so differences that are smaller than those in its column mean nothing.\n",

@@ -26,7 +26,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	rounds := flags.Int("rounds", 3, "how often each fault happens; a round takes a quarter of an hour")
 	only := flags.String("only", "", "measure only the faults whose name contains this `text`")
 	settings := flags.String("settings", "", "a `line` for muster's inventory, such as \"network: {proxy: kube-proxy}\"")
-	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	name := flags.String("lab", "outages", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -33,7 +33,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := flag.NewFlagSet("planes", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	flags.IntVar(&o.rounds, "rounds", 20, "how often a control plane loses its power")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "planes", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -70,7 +70,7 @@ var ways = []string{"the local address of a node", "the virtual address, from ou
 
 func render(where document.Place, r results) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## Several control planes\n\n`go run ./e2e/bench/planes -out docs/benchmarks.md` on commit %s; %d cores (%s),\n"+
+	fmt.Fprintf(&b, "## Several control planes\n\n`go run ./e2e/bench/planes -out docs/development/benchmarks.md` on commit %s; %d cores (%s),\n"+
 		"Linux %s, load %s before it began. Five lab machines share these cores: three control planes and two workers.\n\n",
 		where.Commit, where.Cores, where.Model, where.Kernel, where.Load)
 	fmt.Fprintf(&b, "| | seconds |\n|---|---|\n| `muster init` | %s |\n| `muster apply` with nothing to do | %s |\n| `muster replace` of a control plane with a new disk | %s |\n\n",

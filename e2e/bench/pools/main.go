@@ -31,7 +31,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	flags := flag.NewFlagSet("pools", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	rounds := flags.Int("rounds", 3, "how often each side adds a machine")
-	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

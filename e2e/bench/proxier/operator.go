@@ -47,7 +47,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags.SetOutput(errOut)
 	sizes := flags.String("sizes", "1000,5000,50000", "numbers of Services, for updates")
 	only := flags.String("only", "", "measure one part: updates or traffic")
-	flags.StringVar(&o.out, "out", "", "Markdown file whose sections are replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown file whose sections are replaced (docs/development/benchmarks.md)")
 	flags.StringVar(&o.lab, "lab", "bench-proxier", "name of the lab; one of that name is removed first")
 	flags.DurationVar(&o.bound, "bound", 10*time.Minute, "how long each measurement may take")
 	flags.IntVar(&o.runs, "runs", 3, "of each program at each size, for updates")

@@ -36,7 +36,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.SetOutput(errOut)
 	flags.StringVar(&o.programs, "programs", "bin", "`directory` with runc and containerd-shim-runc-v2 (muster bundle extract)")
 	flags.StringVar(&o.runtime, "runtime", "runc", "OCI `runtime` in that directory")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose shim section is replaced (docs/benchmarks.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose shim section is replaced (docs/development/benchmarks.md)")
 	flags.IntVar(&o.rounds, "rounds", 40, "containers of each contender")
 	flags.IntVar(&o.pods, "pods", 100, "most pods at a time, of two containers each; 0 leaves memory out")
 	flags.BoolVar(&o.output, "only-output", false, "measure only how fast a container's output is passed on")

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-project/muster/e2e/bench/document"
 )
 
-// render writes the section of docs/benchmarks.md.
+// render writes the section of docs/development/benchmarks.md.
 func render(where document.Place, o options, results []result) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "## Shim\n\n%s\nAll use the same %s; "+

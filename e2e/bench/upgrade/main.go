@@ -24,7 +24,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := flag.NewFlagSet("upgrade", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	rounds := flags.Int("rounds", 3, "upgrades of each kind")
-	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/benchmarks.md)")
+	file := flags.String("out", "", "Markdown `file` whose section is replaced (docs/development/benchmarks.md)")
 	name := flags.String("lab", "upgrade", "`name` of the lab; one of that name is removed first")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -40,7 +40,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	flags.SetOutput(errOut)
 	flags.StringVar(&o.programs, "programs", "bin", "`directory` with containerd, containerd-shim-runc-v2 and runc (muster bundle extract)")
 	flags.StringVar(&o.busybox, "busybox", "/bin/busybox", "static busybox, which all images are made of")
-	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/shim-conformance.md)")
+	flags.StringVar(&o.out, "out", "", "Markdown `file` whose section is replaced (docs/development/shim-conformance.md)")
 	flags.StringVar(&o.dir, "keep", "", "`directory` for all that is built and written; else a temporary one")
 	flags.StringVar(&o.match, "run", "", "run only tests that this regular expression matches")
 	flags.StringVar(&o.only, "only", "", "run only this suite: client or cri")

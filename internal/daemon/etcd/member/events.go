@@ -28,7 +28,7 @@ import (
 // Events is the etcd for the Events of Kubernetes on one control plane. Events expire after an hour and nothing depends
 // on them, so they are not replicated: each control plane has a server that is a cluster of its own, and all API
 // servers use the first one that answers, through a relay on their host. When that changes, the Events so far are
-// missing (docs/decisions.md).
+// missing (docs/development/decisions.md).
 type Events struct {
 	DataDir string
 	// Listen is the address of this host's server, and Relay the one for its API server.

@@ -65,7 +65,7 @@ func counters(t *testing.T, f proxier.Frontend, asked uint64) {
 }
 
 // noCounters holds before Linux 6.2, where the estimators that add counters up
-// are off (docs/decisions.md).
+// are off (docs/development/decisions.md).
 func noCounters(t *testing.T, f proxier.Frontend) {
 	t.Helper()
 	all, err := ReadStats(t.Context())
