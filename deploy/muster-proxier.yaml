@@ -1,5 +1,5 @@
 # muster-proxier on a cluster that somebody else made, such as kubeadm: see
-# docs/proxier-kubeadm.md for the steps. It reads kube-proxy's own
+# docs/components.md for the steps. It reads kube-proxy's own
 # configuration from a copy of its ConfigMap.
 apiVersion: v1
 kind: ServiceAccount

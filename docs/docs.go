@@ -5,7 +5,7 @@ package docs
 
 import "embed"
 
-// Pages are in Markdown. README.md is their index.
+// Pages are in Markdown. README.md is their index. The developers' pages, in the directory development, are left out.
 //
-//go:embed *.md operations/*.md
+//go:embed *.md
 var Pages embed.FS

@@ -12,7 +12,7 @@ import (
 
 // Size has the settings that follow the number of hosts. They change in few steps, as each step restarts
 // programs of the control plane. A zero field leaves a setting as Kubernetes has it.
-// docs/operations/large-clusters.md has the reasons.
+// docs/large-clusters.md has the reasons.
 type Size struct {
 	// Hosts is the largest number of hosts with these settings.
 	Hosts int

@@ -1,4 +1,4 @@
-# Builds and publishes the release of a tag. docs/releases.md lists what it needs.
+# Builds and publishes the release of a tag. docs/development/releasing.md lists what it needs.
 name: release
 on:
   push:

@@ -21,7 +21,7 @@ import (
 //
 //verify:uses internal/bundle/modules/traefik internal/bundle/modules/local-path-provisioner internal/bundle/modules/victoria-logs internal/bundle/modules/metrics-server
 //verify:uses internal/bundle/modules/distribution internal/bundle/modules/prometheus internal/bundle/modules/alertmanager internal/bundle/modules/kube-state-metrics
-//verify:uses internal/bundle/modules/node-exporter docs/addons.md
+//verify:uses internal/bundle/modules/node-exporter docs/volumes.md
 func TestAddons(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-addons", Machines: lab.Standard(1, 1, 0, 2048)})
 	machines := []string{"cp-1", "w-1"}

@@ -22,13 +22,13 @@ func TestNewAddresses(t *testing.T) {
 	u.muster(t, "sample") // which installs the webhook's image
 	u.workingWebhook(t)
 
-	u.follow(t, "maintenance.md", "New addresses", func(r *runbook) {
+	u.follow(t, "maintenance.md", "New IP addresses", func(r *runbook) {
 		r.move(r.t, "10.77.0.", "10.77.0.1")
 		r.do("muster apply")
 		r.shows("kubectl get nodes -o wide", "10.77.0.122")
 		r.healthy("")
 	})
-	u.follow(t, "grow-and-shrink.md", "Other roles", func(r *runbook) {
+	u.follow(t, "maintenance.md", "Change a host's roles", func(r *runbook) {
 		for range 2 { // they join by the first member's new address
 			r.edit(r.t, "roles: [worker]", "roles: [worker, etcd]")
 		}

@@ -53,7 +53,7 @@ func (k kubeadmCluster) adopted(t *testing.T, u *user) {
 	u.nameDemo(t)
 	k.awaitAnswers(t, u)
 	token := u.kubectl(t, "create", "token", "default", "--duration=3h")
-	u.follow(t, "adopt.md", "Adopting a kubeadm cluster", func(r *runbook) {
+	u.follow(t, "import.md", "Adopting a kubeadm cluster", func(r *runbook) {
 		k.findings(r)
 		k.underTraffic(r)
 		r.healthy("")

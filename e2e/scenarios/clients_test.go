@@ -21,7 +21,7 @@ import (
 	"github.com/muster-project/muster/internal/lab"
 )
 
-// TestClients uses helm, k9s and crictl as docs/bundle.md describes. It has a bundle of its own,
+// TestClients uses helm, k9s and crictl as docs/install.md describes. It has a bundle of its own,
 // so that the default one does not get them.
 //
 //verify:uses internal/bundle/modules/helm internal/bundle/modules/crictl internal/bundle/modules/k9s

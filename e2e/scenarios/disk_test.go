@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// disk gives a pod a disk of w-1 with the manifest of docs/addons.md, which therefore works. The data is
+// disk gives a pod a disk of w-1 with the manifest of docs/volumes.md, which therefore works. The data is
 // on the disk when the pod and its claim are deleted.
 func (u *user) disk(t *testing.T) {
-	docs, err := os.ReadFile("../../docs/addons.md")
+	docs, err := os.ReadFile("../../docs/volumes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func (u *user) disk(t *testing.T) {
 	manifest, _, _ = strings.Cut(manifest, "```\n")
 	const byID = "/dev/disk/by-id/ata-EXAMPLE"
 	if !found || !strings.Contains(manifest, byID) {
-		t.Fatalf("docs/addons.md has another example:\n%s", manifest)
+		t.Fatalf("docs/volumes.md has another example:\n%s", manifest)
 	}
 	device := u.on(t, "w-1", "truncate -s 64M /root/disk.img && losetup --find --show /root/disk.img")
 	defer u.on(t, "w-1", "losetup --detach "+device+" && rm /root/disk.img")

@@ -34,7 +34,7 @@ func continueRelease(t *testing.T, commit string) {
 	old.muster(t, "backup", "create", "--to", s.dir)
 	before := s.sampleContainers(t)
 	s.undoesChangeOf(t, old, "10")
-	s.follow(t, "../install.md", "Updating muster", func(r *runbook) {
+	s.follow(t, "upgrade.md", "Updating muster", func(r *runbook) {
 		r.do("muster plan")
 		r.do("muster apply --yes")
 		contains(r.t, r.ends(0, "muster plan"), "nothing would change")
@@ -54,7 +54,7 @@ func continueRelease(t *testing.T, commit string) {
 	s.leave(t)
 }
 
-// sampleContainers is containers for the namespace default. A new release replaces the pods of CoreDNS (docs/upgrade-notes.md),
+// sampleContainers is containers for the namespace default. A new release replaces the pods of CoreDNS (docs/upgrade.md),
 // and the test pods of its gate may still be ending.
 func (s servers) sampleContainers(t *testing.T) string {
 	t.Helper()

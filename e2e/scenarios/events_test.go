@@ -63,7 +63,7 @@ func TestEventsWithNewCAs(t *testing.T) {
 	u.muster(t, "init")
 	u.event(t, "cp-1", "first")
 	u.muster(t, "backup", "create", "--to", u.dir)
-	u.follow(t, "rotate-ca.md", "Replacing the CAs", func(r *runbook) {
+	u.follow(t, "certificates.md", "Replacing the CAs", func(r *runbook) {
 		r.do("muster certs rotate-ca")
 		r.do("muster kubeconfig")
 		r.do("muster certs rotate-ca --until drop --yes")

@@ -34,7 +34,7 @@ func TestExpired(t *testing.T) {
 	for _, m := range machines {
 		must(t, u.lab.Start(t.Context(), m))
 	}
-	u.follow(t, "certificates.md", "After a long time without power", func(r *runbook) {
+	u.follow(t, "certificates.md", "Renew expired certificates", func(r *runbook) {
 		r.shows("muster certs status", "EXPIRED")
 		r.do("muster apply")
 		r.allReady(r.t, machines...)

@@ -90,7 +90,7 @@ func (c *campaign) judge(ctx context.Context, t *testing.T) error {
 	return c.openBackup(t)
 }
 
-// openBackup does what docs/backup.md describes for age, zstd and tar.
+// openBackup does what docs/backup-and-restore.md describes for age, zstd and tar.
 func (c *campaign) openBackup(t *testing.T) error {
 	key, err := os.ReadFile(filepath.Join(c.dir, ".config/muster/backup.key"))
 	must(t, err)

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	proxierPage = "../proxier-kubeadm.md"
+	proxierPage = "components.md"
 	takenOver   = "nothing of kube-proxy is left"
 )
 
@@ -48,7 +48,7 @@ func TestRunbooksOfKubeadm(t *testing.T) {
 	k.describe(t, u)
 	t.Log(u.muster(t, "adopt", "--yes"))
 	u.upload(t, etcdutl, "cp-1", "/usr/local/bin/etcdutl")
-	u.follow(t, "adopt.md", "The way back", k.backToKubeadm)
+	u.follow(t, "import.md", "Return to kubeadm", k.backToKubeadm)
 }
 
 // buildEtcdutl builds the version that go.mod has. The program needs a few more modules than the library.

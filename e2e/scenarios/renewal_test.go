@@ -41,7 +41,7 @@ func TestRenewal(t *testing.T) {
 	failed := u.whileVisited(t, func() {
 		outages, _ = outage.During(t.Context(), writers, func() error { // which returns no error
 			t.Run("a login has the rights of its group", u.login)
-			u.follow(t, "logins.md", "Through an identity provider", provider.login)
+			u.follow(t, "security.md", "Through an identity provider", provider.login)
 			t.Run("a privileged pod is refused", u.podSecurity)
 			t.Run("Secrets are encrypted", func(t *testing.T) { u.secrets(t, "cp-2") })
 			u.follow(t, "certificates.md", "A host does not renew its certificates", unblockRenewal)

@@ -39,7 +39,7 @@ func TestRotateCA(t *testing.T) {
 			}
 		})
 	}
-	u.follow(t, "rotate-ca.md", "After a control plane was removed", func(r *runbook) { rotateCompletely(r, w, before) })
+	u.follow(t, "certificates.md", "After a control plane was removed", func(r *runbook) { rotateCompletely(r, w, before) })
 }
 
 // rotateCompletely replaces the CAs and the key for service accounts.

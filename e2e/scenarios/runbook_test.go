@@ -48,11 +48,11 @@ func (u *user) nameDemo(t *testing.T) {
 	u.edit(t, clusterName.FindString(u.file(t)), "cluster: demo")
 }
 
-// follow runs steps as a subtest for the runbook below a heading of a page in docs/operations.
+// follow runs steps as a subtest for the runbook below a heading of a page in docs.
 func (u *user) follow(t *testing.T, page, title string, steps func(*runbook)) {
 	t.Helper()
 	stage(t, title, func(t *testing.T) {
-		path := filepath.Join("../../docs/operations", page)
+		path := filepath.Join("../../docs", page)
 		_, text, _ := splitPage(t, path, title)
 		r := &runbook{user: u, t: t, text: text}
 		steps(r)

@@ -27,15 +27,15 @@ func TestStandby(t *testing.T) {
 	u.muster(t, "sample")
 	u.kubectl(t, "create", "configmap", "before", "--from-literal=text=1")
 	u.muster(t, "backup", "create")
-	u.follow(t, "second-site.md", "Set it up", func(r *runbook) {
+	u.follow(t, "disaster-recovery.md", "Set it up", func(r *runbook) {
 		r.do("muster check -f standby.yaml")
 		r.do("muster standby setup -f standby.yaml")
 		r.do("muster standby status -f standby.yaml")
 	})
 	stage(t, "the second site waits", func(t *testing.T) { u.waits(t, second) })
-	u.follow(t, "second-site.md", "A drill", drill)
-	u.follow(t, "second-site.md", "The first site is lost", func(r *runbook) { failOver(r, second) })
-	u.follow(t, "second-site.md", "The way back", func(r *runbook) { switchBack(r, second, bare["cp-2"]) })
+	u.follow(t, "disaster-recovery.md", "A drill", drill)
+	u.follow(t, "disaster-recovery.md", "The primary site is lost", func(r *runbook) { failOver(r, second) })
+	u.follow(t, "disaster-recovery.md", "Fail back to the primary site", func(r *runbook) { switchBack(r, second, bare["cp-2"]) })
 }
 
 func drill(r *runbook) {

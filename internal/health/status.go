@@ -70,7 +70,7 @@ type Pod struct {
 }
 
 // Shim is how a node's containers are served; it comes from the shim itself
-// (docs/shim.md).
+// (docs/components.md).
 type Shim struct {
 	Mode           string `json:"mode"` // node or pod
 	Containers     int    `json:"containers"`

@@ -6,22 +6,22 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
 
 func TestIndexHasEveryPage(t *testing.T) {
-	t.Chdir("../../docs")
-	index, errIndex := os.ReadFile("README.md")
-	pages, errPages := filepath.Glob("[a-z]*.md")
-	runbooks, errRunbooks := filepath.Glob("operations/*.md")
-	if err := errors.Join(errIndex, errPages, errRunbooks); err != nil || len(pages) == 0 {
-		t.Fatalf("%d pages: %v", len(pages), err)
-	}
-	for _, page := range slices.Concat(pages, runbooks) {
-		if !strings.Contains(string(index), "]("+page+")") {
-			t.Errorf("docs/README.md has no link to %s", page)
+	t.Chdir(root)
+	for _, dir := range []string{"docs", "docs/development"} {
+		index, errIndex := os.ReadFile(filepath.Join(dir, "README.md"))
+		pages, errPages := filepath.Glob(filepath.Join(dir, "[a-z]*.md"))
+		if err := errors.Join(errIndex, errPages); err != nil || len(pages) == 0 {
+			t.Fatalf("%s has %d pages: %v", dir, len(pages), err)
+		}
+		for _, page := range pages {
+			if !strings.Contains(string(index), "]("+filepath.Base(page)+")") {
+				t.Errorf("%s/README.md has no link to %s", dir, page)
+			}
 		}
 	}
 }

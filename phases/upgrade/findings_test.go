@@ -162,13 +162,13 @@ func TestReadWorkloadsNamesWhatIsMissing(t *testing.T) {
 
 // The manual explains each check.
 func TestDocument(t *testing.T) {
-	text, err := os.ReadFile("../../docs/operations/upgrade.md")
+	text, err := os.ReadFile("../../docs/upgrade.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range upgrade.Explain() {
 		if row := fmt.Sprintf("| `%s` | %s |", c.Name, c.Severity); !strings.Contains(string(text), row) {
-			t.Errorf("docs/operations/upgrade.md has no row with %s", row)
+			t.Errorf("docs/upgrade.md has no row with %s", row)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func login(t *testing.T, usernameClaim, groupsClaim string) func(claims map[stri
 }
 
 func TestRecipesOfTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/operations/logins.md")
+	manual, err := os.ReadFile("../../docs/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

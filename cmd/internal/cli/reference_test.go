@@ -5,6 +5,7 @@ package cli
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -13,9 +14,9 @@ import (
 	"github.com/muster-project/muster/internal/testutil/golden"
 )
 
-const referenceHead = "# Commands\n\n<!-- Written from the help by `go test ./cmd/internal/cli -run TestReference -update`. -->\n\n" +
+const referenceHead = "# Commands and exit codes\n\n<!-- Written from the help by `go test ./cmd/internal/cli -run TestReference -update`, except for the exit codes. -->\n\n" +
 	"Results go to stdout and progress to stderr; `-o json` and `-o yaml` have\n" +
-	"versioned schemas. See also the [exit codes](exit-codes.md).\n\n| command | |\n|---|---|\n"
+	"versioned schemas. See also the [exit codes](#exit-codes).\n\n| command | |\n|---|---|\n"
 
 func TestReference(t *testing.T) {
 	t.Setenv("MUSTER_INVENTORY", "")
@@ -42,5 +43,10 @@ func TestReference(t *testing.T) {
 		}
 	}
 	walk(Commands())
-	golden.Equal(t, "../../../../docs/commands.md", []byte(referenceHead+table.String()+pages.String()))
+	current, err := os.ReadFile("../../../docs/commands.md")
+	start := bytes.Index(current, []byte("\n## Exit codes\n"))
+	if err != nil || start < 0 {
+		t.Fatalf("docs/commands.md has no section on exit codes: %v", err)
+	}
+	golden.Equal(t, "../../../../docs/commands.md", []byte(referenceHead+table.String()+pages.String()+string(current[start:])))
 }

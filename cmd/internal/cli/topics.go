@@ -42,7 +42,7 @@ func runHelp(help *cobra.Command, args []string) error {
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()
 	err = c.Help()
-	if guide := c.Name() + "-guide"; slices.Contains(manual.Names(), guide) {
+	if guide := c.Name() + "-guide"; c.Parent() == c.Root() && manual.Has(guide) {
 		c.Printf("\nThe manual has more: `muster help %s`.\n", guide)
 	}
 	return err

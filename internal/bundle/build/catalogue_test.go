@@ -111,9 +111,9 @@ func TestCoreDNSHasThePluginsOfTheCorefile(t *testing.T) {
 	}
 }
 
-// docs/bundle.md tells people how to lay out release files.
+// docs/install.md tells people how to lay out release files.
 func TestReleaseFilesAreDocumented(t *testing.T) {
-	docs, err := os.ReadFile(filepath.Join(tree, "docs", "bundle.md"))
+	docs, err := os.ReadFile(filepath.Join(tree, "docs", "install.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func TestReleaseFilesAreDocumented(t *testing.T) {
 					p = strings.Replace(p, r.version, "VERSION", 1)
 				}
 				if p = strings.ReplaceAll(p, runtime.GOARCH, "ARCH"); !strings.Contains(string(docs), p) {
-					t.Errorf("%s: docs/bundle.md does not name %s", r.name, p)
+					t.Errorf("%s: docs/install.md does not name %s", r.name, p)
 				}
 			}
 		}

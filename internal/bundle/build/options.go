@@ -47,7 +47,7 @@ type Options struct {
 	// whatever their group.
 	Only []string
 	// From is a directory, or an http(s) URL, of release files to take instead
-	// of building; docs/bundle.md has its layout. Empty: build everything.
+	// of building; docs/install.md has its layout. Empty: build everything.
 	From string
 	// Download takes the release files that can be reached at their projects' addresses, or at
 	// $MUSTER_MIRROR, and builds the rest. Later builds of that bundle keep them. From overrides it.

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// release lists the files that a project publishes, for the architecture of this computer. docs/bundle.md has them all.
+// release lists the files that a project publishes, for the architecture of this computer. docs/install.md has them all.
 type release struct {
 	files   []releaseFile
 	license string // SPDX; empty: that of the recipe

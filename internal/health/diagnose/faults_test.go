@@ -173,7 +173,7 @@ const preface = `# Troubleshooting: what you see, what muster says, what to do
 
 This page lists the faults that muster can diagnose. If the cluster is down, start with [Emergencies](emergencies.md). muster reports these faults in three situations:
 
-- ` + "`muster status`" + ` [probes every service and starts a pod on every node](health.md).
+- ` + "`muster status`" + ` [probes every service and starts a pod on every node](monitoring.md#what-muster-status-tests).
 - When a step of ` + "`init`" + `, ` + "`join`" + ` or ` + "`apply`" + ` times out, muster checks what the step depends on, in this order: systemd unit, local API balancer,
   socket, TLS, etcd, API server, kubelet, CRI, CNI, pod, DNS. It reports the first failure as the "first broken link".
   While a step waits, muster also shows restarts of the units that the step depends on, and the nodes' Warning Events.
@@ -183,7 +183,7 @@ The sample messages come from muster's tests. Run ` + "`systemctl`" + ` and ` + 
 
 If one Service does not answer, run [` + "`muster diagnose service`" + `](troubleshooting-services.md).
 If a pod stays Pending, or a pod, namespace or volume stays Terminating, run [` + "`muster diagnose stuck`" + `](troubleshooting-stuck.md).
-To see a node's pods, containers and logs while the API is down, use [crictl on that host](bundle.md#crictl-on-a-host).
+To see a node's pods, containers and logs while the API is down, use [crictl on that host](install.md#crictl-on-a-host).
 `
 
 // Every condition ends in evidence and a remedy, also when nothing is wrong any

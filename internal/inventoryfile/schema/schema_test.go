@@ -78,12 +78,18 @@ func TestInventoriesFitTheSchema(t *testing.T) {
 // The examples of the documentation fit it, too.
 func TestExamplesFitTheSchema(t *testing.T) {
 	s, found := resolved(t), 0
-	for _, doc := range []string{"../../../README.md", "../../../docs/inventory.md"} {
+	pages, _ := filepath.Glob("../../../docs/*.md") // the pattern is valid
+	// Objects of the API, Helm values, annotations and user data are no inventories.
+	foreign := regexp.MustCompile(`(?m)^(kind|kubeProxyReplacement|prometheus.io/scrape|runcmd):`)
+	for _, doc := range append(pages, "../../../README.md") {
 		text, err := os.ReadFile(doc)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		for _, block := range regexp.MustCompile("(?ms)^```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+			if foreign.MatchString(block[1]) {
+				continue
+			}
 			found++
 			if err := s.Validate(decode(t, block[1])); err != nil {
 				t.Errorf("%s: %v in\n%s", doc, err, block[1])

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package driver has the sources of a pool's machines. docs/operations/pool-drivers.md is the contract of a script.
+// Package driver has the sources of a pool's machines. docs/pools.md has the contract of a script.
 package driver
 
 import (

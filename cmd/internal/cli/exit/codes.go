@@ -14,7 +14,7 @@ import (
 	"github.com/muster-project/muster/plan"
 )
 
-// Exit codes; docs/exit-codes.md explains them to users.
+// Exit codes; docs/commands.md explains them to users.
 const (
 	OK          = 0
 	Error       = 1 // anything without a code of its own
@@ -54,7 +54,7 @@ func Code(err error) int {
 	return Error
 }
 
-// FirstCode returns the one of some exit codes that docs/exit-codes.md has first.
+// FirstCode returns the one of some exit codes that docs/commands.md has first.
 func FirstCode(codes []int) int {
 	for _, code := range []int{Interrupted, Preflight, Inventory, Unreachable, Step, Drift, Stale, Partial, Error} {
 		if slices.Contains(codes, code) {

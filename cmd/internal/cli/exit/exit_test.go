@@ -54,9 +54,9 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-// The table of docs/exit-codes.md has the constants of codes.go, all of them.
+// The table of docs/commands.md has the constants of codes.go, all of them.
 func TestExitCodesAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "exit-codes.md"))
+	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "commands.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestExitCodesAreDocumented(t *testing.T) {
 		documented[row[2]] = row[1]
 	}
 	if want := exitConstants(t); !reflect.DeepEqual(documented, want) {
-		t.Errorf("docs/exit-codes.md has %v, codes.go %v", documented, want)
+		t.Errorf("docs/commands.md has %v, codes.go %v", documented, want)
 	}
 }
 

@@ -43,7 +43,7 @@ type fleetError struct {
 func (e *fleetError) Error() string   { return errors.Join(e.errs...).Error() }
 func (e *fleetError) Unwrap() []error { return e.errs }
 
-// ExitCode is the one of the clusters' codes that docs/exit-codes.md has first.
+// ExitCode is the one of the clusters' codes that docs/commands.md has first.
 func (e *fleetError) ExitCode() int { return e.code }
 
 // fleetErrors returns the errors of clusters, or nil. Those that are reported are counted only; which is what

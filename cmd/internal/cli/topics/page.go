@@ -123,9 +123,12 @@ func (p page) inline(parent ast.Node) string {
 // target returns the command that shows the destination of a link, or the destination if it is not in the manual.
 func (p page) target(destination string) string {
 	file, section, _ := strings.Cut(destination, "#")
-	topic, is := p.manual[path.Join(path.Dir(p.file), cmp.Or(file, path.Base(p.file)))]
-	if !is {
-		return strings.TrimLeft(destination, "./")
+	topic, is := p.manual[cmp.Or(file, p.file)]
+	switch {
+	case strings.Contains(destination, "://"):
+		return destination
+	case !is:
+		return path.Join("docs", destination) // in the source tree
 	}
 	return "`" + strings.TrimSpace("muster help "+topic+" "+section) + "`"
 }

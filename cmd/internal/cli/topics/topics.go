@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,11 +28,10 @@ type Manual map[string]string
 
 // New names the pages by their files. A page with the name of a command gets the suffix "-guide".
 func New(commands []string) Manual {
-	top, _ := fs.Glob(docs.Pages, "*.md") // the patterns are valid
-	below, _ := fs.Glob(docs.Pages, "*/*.md")
+	files, _ := fs.Glob(docs.Pages, "*.md") // the pattern is valid
 	m := Manual{}
-	for _, file := range slices.Concat(top, below) {
-		m[file] = strings.TrimSuffix(path.Base(file), ".md")
+	for _, file := range files {
+		m[file] = strings.TrimSuffix(file, ".md")
 		if slices.Contains(commands, m[file]) {
 			m[file] += "-guide"
 		}
@@ -42,38 +40,65 @@ func New(commands []string) Manual {
 	return m
 }
 
-// Names returns all topics, sorted.
+// Names returns the topics of all pages, sorted.
 func (m Manual) Names() []string { return slices.Sorted(maps.Values(m)) }
+
+// Has reports whether a topic is the name of a page, or leads to one.
+func (m Manual) Has(topic string) bool { return m.place(topic) != "" }
+
+// place returns the page of a topic, with the anchor of its section if it is only a part of the page, or "".
+func (m Manual) place(topic string) string {
+	for file, name := range m {
+		if name == topic || "docs/"+file == topic {
+			return file
+		}
+	}
+	return moved()[topic]
+}
 
 // Text returns a page, or with a section only that one. A part of the section's heading is enough.
 func (m Manual) Text(topic, section string) (string, error) {
-	for file, name := range m {
-		if name == topic || "docs/"+file == topic {
-			return m.render(file, anchor(section))
+	section = anchor(section)
+	place := m.place(strings.TrimSpace(topic + " " + section))
+	if place == "" && m.Has(topic) {
+		file, _, _ := strings.Cut(m.place(topic), "#")
+		place = file + "#" + section
+	}
+	if place == "" {
+		hint := ""
+		if near := nearest.One(topic, m.Names()); near != "" {
+			hint = "did you mean " + near + "? "
 		}
+		return "", fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
 	}
-	hint := ""
-	if near := nearest.One(topic, m.Names()); near != "" {
-		hint = "did you mean " + near + "? "
-	}
-	return "", fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
+	file, section, _ := strings.Cut(place, "#")
+	return m.render(file, section)
 }
 
-func (m Manual) render(file, section string) (string, error) {
+// parse returns the blocks of a page, and for each block its anchor if it is a heading.
+func (m Manual) parse(file string) (p page, blocks []ast.Node, anchors []string, err error) {
 	source, err := docs.Pages.ReadFile(file)
 	if err != nil {
-		return "", err
+		return page{}, nil, nil, err
 	}
-	p := page{m, file, source}
-	blocks := children(goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source)))
-	if section == "" {
-		return p.blocks(blocks, ""), nil
-	}
-	anchors := make([]string, len(blocks))
+	p = page{m, file, source}
+	blocks = children(goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source)))
+	anchors = make([]string, len(blocks))
 	for i, b := range blocks {
 		if level(b) > 0 {
 			anchors[i] = anchor(p.inline(b))
 		}
+	}
+	return p, blocks, anchors, nil
+}
+
+func (m Manual) render(file, section string) (string, error) {
+	p, blocks, anchors, err := m.parse(file)
+	if err != nil {
+		return "", err
+	}
+	if section == "" {
+		return p.blocks(blocks, ""), nil
 	}
 	first := slices.Index(anchors, section)
 	if first < 0 {

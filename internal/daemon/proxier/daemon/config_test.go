@@ -324,7 +324,7 @@ func FuzzParseConfig(f *testing.F) {
 
 // TestFieldsAreDocumented: what has an effect is told to who moves.
 func TestFieldsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../../../docs/proxier-configuration.md")
+	doc, err := os.ReadFile("../../../../docs/components.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ type Proxier struct {
 	Frontends []Frontend        // none if it does not know the Service
 }
 
-// Frontend is one address of a Service, as muster-proxier explains it (docs/proxier.md).
+// Frontend is one address of a Service, as muster-proxier explains it (docs/components.md).
 type Frontend struct {
 	Frontend      string // ADDRESS:PORT/PROTOCOL
 	Service       string // the one that has it, NAMESPACE/NAME

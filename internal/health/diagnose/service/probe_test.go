@@ -90,7 +90,7 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// The answers of muster-proxier are those of docs/proxier.md.
+// The answers of muster-proxier are those of docs/components.md.
 func TestProxierAnswers(t *testing.T) {
 	w := steptest.New(t)
 	w.Write("/etc/systemd/system/muster-proxier.service", 0o644, "[Service]\n")
