@@ -20,7 +20,7 @@ func moved() map[string]string {
 		"grow-and-shrink":                              "high-availability.md",
 		"health":                                       "monitoring.md#what-muster-status-tests",
 		"integrations":                                 "node-settings.md#other-software-on-the-nodes",
-		"limits":                                       "large-clusters.md#what-grows-with-size-and-age",
+		"limits":                                       "large-clusters.md#limits",
 		"logins":                                       "security.md#logins-and-kubeconfigs",
 		"lost-control-planes":                          "disaster-recovery.md#when-control-planes-are-lost",
 		"pool-drivers":                                 "pools.md#drivers",
