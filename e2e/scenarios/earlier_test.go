@@ -54,7 +54,7 @@ func continueRelease(t *testing.T, commit string) {
 	s.leave(t)
 }
 
-// sampleContainers is containers for the namespace default. A new release replaces the pods of CoreDNS (docs/upgrade.md),
+// sampleContainers is containers for the namespace default. A new release replaces the pods of CoreDNS (CHANGELOG.md),
 // and the test pods of its gate may still be ending.
 func (s servers) sampleContainers(t *testing.T) string {
 	t.Helper()

@@ -42,6 +42,6 @@ func moved() map[string]string {
 		"ui-guide":                                     "fleet.md#the-web-ui",
 		"upgrade-guide the-way-back":                   "upgrade.md#roll-back-an-upgrade",
 		"upgrade-guide the-way-back-for-etcd":          "upgrade.md#roll-back-etcd",
-		"upgrade-notes":                                "upgrade.md#upgrade-notes",
+		"upgrade-notes":                                "upgrade.md#updating-muster",
 	}
 }
