@@ -57,7 +57,7 @@ var faults = diagnose.FaultTable{
 		Remedy: "internalTrafficPolicy is Local, so clients reach only the pods on their own node: run a pod on every node (a DaemonSet), or set the policy to Cluster"},
 	{Code: fault.Untested, Link: "connections", Symptom: "muster cannot test whether the Service works",
 		Remedy: "run `muster status` to see what is wrong with the nodes; if they have muster-node from a different release, run `muster apply`"},
-	{Code: fault.PortLoopback, Link: "connections", Symptom: "connections are refused, although the pods of the Service run and answers in its own pod",
+	{Code: fault.PortLoopback, Link: "connections", Symptom: "connections are refused, although the application runs and answers inside its own pod",
 		Remedy: "configure the program to listen on all addresses (0.0.0.0 or [::]) instead of 127.0.0.1 or localhost"},
 	{Code: fault.PortFamily, Link: "connections", Symptom: "IPv6 connections are refused while IPv4 connections work, or the other way round",
 		Remedy: "configure the program to listen on [::], which covers both IP families, or set the Service's ipFamilies to the family that the program listens on"},
