@@ -4,6 +4,7 @@
 package topics
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -53,26 +54,56 @@ func (m Manual) place(topic string) string {
 			return file
 		}
 	}
-	return moved()[topic]
+	return cmp.Or(moved()[topic], synonyms()[topic])
 }
 
 // Text returns a page, or with a section only that one. A part of the section's heading is enough.
+// The topic and the section together may also be the words of a topic, or the whole heading of a section on any page.
 func (m Manual) Text(topic, section string) (string, error) {
-	section = anchor(section)
-	place := m.place(strings.TrimSpace(topic + " " + section))
+	topic, section = strings.ToLower(topic), anchor(section)
+	words := strings.TrimSpace(topic + " " + section)
+	place := cmp.Or(m.place(words), m.place(anchor(words)))
 	if place == "" && m.Has(topic) {
 		file, _, _ := strings.Cut(m.place(topic), "#")
 		place = file + "#" + section
 	}
 	if place == "" {
-		hint := ""
-		if near := nearest.One(topic, m.Names()); near != "" {
-			hint = "did you mean " + near + "? "
-		}
-		return "", fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
+		place = m.heading(anchor(words))
+	}
+	if place == "" {
+		return "", m.unknown(topic, words)
 	}
 	file, section, _ := strings.Cut(place, "#")
 	return m.render(file, section)
+}
+
+// heading returns the first page that has a heading, with the heading's anchor, or "".
+func (m Manual) heading(name string) string {
+	for _, file := range slices.Sorted(maps.Keys(m)) {
+		if _, _, anchors, err := m.parse(file); err == nil && name != "" && slices.Contains(anchors, name) {
+			return file + "#" + name
+		}
+	}
+	return ""
+}
+
+// unknown returns an error that names the topics that mention the words most often, or else a similar topic.
+func (m Manual) unknown(topic, words string) error {
+	mentions := map[string]int{}
+	for file, name := range m {
+		source, _ := docs.Pages.ReadFile(file) // New has found it
+		if n := strings.Count(anchor(string(source)), anchor(words)); n > 0 && anchor(words) != "" && name != Index {
+			mentions[name] = n
+		}
+	}
+	names := slices.SortedFunc(maps.Keys(mentions), func(a, b string) int { return cmp.Or(mentions[b]-mentions[a], strings.Compare(a, b)) })
+	hint := ""
+	if len(names) > 0 {
+		hint = "it is mentioned in " + strings.Join(names[:min(len(names), 3)], ", ") + "; "
+	} else if near := nearest.One(topic, slices.Concat(m.Names(), slices.Sorted(maps.Keys(synonyms())))); near != "" {
+		hint = "did you mean " + near + "? "
+	}
+	return fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
 }
 
 // parse returns the blocks of a page, and for each block its anchor if it is a heading.
