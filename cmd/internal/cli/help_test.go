@@ -76,7 +76,7 @@ func TestFirstHelpPageIsShort(t *testing.T) {
 	var out bytes.Buffer
 	run(t.Context(), []string{"--help"}, console.Streams{Out: &out, Err: &out})
 	golden.Equal(t, "help.golden", out.Bytes())
-	if n := len(regexp.MustCompile(`(?m)^  [a-z-]+ +[A-Z]`).FindAll(out.Bytes(), -1)); n == 0 || n > 24 {
+	if n := len(regexp.MustCompile(`(?m)^  [a-z-]+ +[A-Z]`).FindAll(out.Bytes(), -1)); n == 0 || n > 32 {
 		t.Errorf("it has %d commands", n)
 	}
 }

@@ -101,6 +101,7 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	root.SetErr(s.Err)
 	root.SetVersionTemplate("muster {{.Version}}\n")
 	console.AddGroup(root, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewApplyCommand(), clustercmd.NewUpgradeCommand(), clustercmd.NewRollbackCommand())
+	console.AddGroup(root, "Commands for maintenance and recovery:", maintenanceCommands()...)
 	console.AddGroup(root, console.Reading, statuscmd.NewCheckCommand(), clustercmd.NewPlanCommand(), statuscmd.NewStatusCommand(), statuscmd.NewDriftCommand(), statuscmd.NewHistoryCommand(), fleetcmd.NewUICommand())
 	console.AddGroup(root, console.Managing, backupcmd.NewBackupCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
 	console.AddGroup(root, console.Local, inventorycmd.NewInventoryCommand(), addonscmd.NewAddonsCommand(), accesscmd.NewKubeconfigCommand(), bundlecmd.NewBundleCommand(), labcmd.NewLabCommand(), bundlecmd.NewVerifyCommand(), newVersionCommand())
@@ -132,13 +133,19 @@ func addOccasional(root *cobra.Command, title string, commands []*cobra.Command)
 	return title + "\n  " + strings.Join(prose.Lines(strings.Join(names, ", "), prose.Width-2, ""), "\n  ")
 }
 
+func maintenanceCommands() []*cobra.Command {
+	return []*cobra.Command{
+		clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(),
+		clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(), clustercmd.NewUndoCommand(),
+		backupcmd.NewRestoreCommand(), backupcmd.NewStandbyCommand(), clustercmd.NewResetCommand(),
+	}
+}
+
 func clusterCommands() []*cobra.Command {
 	return []*cobra.Command{
-		clustercmd.NewAdoptCommand(), clustercmd.NewJoinCommand(), clustercmd.NewRemoveCommand(), clustercmd.NewReplaceCommand(),
-		statuscmd.NewScaleCommand(), clustercmd.NewMaintenanceCommand(), clustercmd.NewRollingCommand(), clustercmd.NewUndoCommand(),
-		backupcmd.NewRestoreCommand(), clustercmd.NewResetCommand(), clustercmd.NewPhaseCommand(), clustercmd.NewSampleCommand(),
+		clustercmd.NewAdoptCommand(), statuscmd.NewScaleCommand(), clustercmd.NewPhaseCommand(), clustercmd.NewSampleCommand(),
 		inventorycmd.NewSSHSetupCommand(), statuscmd.NewPortsCommand(), statuscmd.NewVulnerabilitiesCommand(),
-		accesscmd.NewSecretsCommand(), addonscmd.NewImagesCommand(), backupcmd.NewStandbyCommand(),
+		accesscmd.NewSecretsCommand(), addonscmd.NewImagesCommand(),
 	}
 }
 

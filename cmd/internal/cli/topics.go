@@ -16,7 +16,7 @@ import (
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "help [COMMAND | TOPIC [SECTION]]", Short: "Show the help of a command, or a page of the manual", GroupID: console.Local,
-		Example: "  muster help topics\n  muster help emergencies quorum",
+		Example: "  muster help topics\n  muster help emergencies quorum\n  muster help uninstall",
 		RunE:    runHelp, ValidArgsFunction: completeHelp,
 	}
 }

@@ -68,7 +68,7 @@ func NewJoinCommand() *cobra.Command {
 		Short:   "Add hosts from the inventory to the running cluster",
 		Example: "muster join w-3 w-4",
 		Long: "Install the named hosts, join them to the cluster, and run a test pod on each.\n\n" +
-			"Joining a worker changes no other host: a control plane only signs the worker's certificates. When a control " +
+			"When a worker joins, a control plane signs its certificates, and muster updates the other hosts' firewall rules if it manages them. When a control " +
 			"plane or an etcd member joins, muster also configures the other hosts to use it.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: o.RunE(session.Changes, o.run),

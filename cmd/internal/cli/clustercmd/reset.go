@@ -33,8 +33,8 @@ func NewResetCommand() *cobra.Command {
 		Long: "Delete the cluster, with all its workloads and data. On each host, muster reverts the changes that it has " +
 			"recorded, and compares the result with the host's state before the install.\n\n" +
 			"First, muster creates a backup and downloads it to this computer along with the existing backups, so that `muster restore` can " +
-			"restore the cluster. Backups do not include the contents of volumes. If muster cannot save and decrypt a backup, it asks you to " +
-			"confirm again. With --yes or without a terminal, it prints a warning and continues.\n\n" +
+			"restore the cluster. Backups do not include the contents of volumes. If muster cannot save and decrypt a backup, it stops " +
+			"before it changes a host, unless you pass --delete-backups.\n\n" +
 			"If you name hosts, only those hosts are reset, and the rest of the cluster keeps running. Their pods are stopped without a drain. " +
 			"A host with local volumes needs --delete-local-data. To drain the hosts first, use `muster remove` instead. Afterwards, delete the hosts from the inventory.",
 		RunE: o.RunE(session.Changes, o.run),
