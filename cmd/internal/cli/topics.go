@@ -16,7 +16,7 @@ import (
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "help [COMMAND | TOPIC [SECTION]]", Short: "Show the help of a command, or a page of the manual", GroupID: console.Local,
-		Example: "  muster help topics\n  muster help emergencies quorum",
+		Example: "  muster help topics\n  muster help emergencies quorum\n  muster help uninstall",
 		RunE:    runHelp, ValidArgsFunction: completeHelp,
 	}
 }
@@ -42,7 +42,7 @@ func runHelp(help *cobra.Command, args []string) error {
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()
 	err = c.Help()
-	if guide := c.Name() + "-guide"; slices.Contains(manual.Names(), guide) {
+	if guide := c.Name() + "-guide"; c.Parent() == c.Root() && manual.Has(guide) {
 		c.Printf("\nThe manual has more: `muster help %s`.\n", guide)
 	}
 	return err

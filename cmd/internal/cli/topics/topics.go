@@ -4,10 +4,10 @@
 package topics
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,11 +29,10 @@ type Manual map[string]string
 
 // New names the pages by their files. A page with the name of a command gets the suffix "-guide".
 func New(commands []string) Manual {
-	top, _ := fs.Glob(docs.Pages, "*.md") // the patterns are valid
-	below, _ := fs.Glob(docs.Pages, "*/*.md")
+	files, _ := fs.Glob(docs.Pages, "*.md") // the pattern is valid
 	m := Manual{}
-	for _, file := range slices.Concat(top, below) {
-		m[file] = strings.TrimSuffix(path.Base(file), ".md")
+	for _, file := range files {
+		m[file] = strings.TrimSuffix(file, ".md")
 		if slices.Contains(commands, m[file]) {
 			m[file] += "-guide"
 		}
@@ -42,38 +41,95 @@ func New(commands []string) Manual {
 	return m
 }
 
-// Names returns all topics, sorted.
+// Names returns the topics of all pages, sorted.
 func (m Manual) Names() []string { return slices.Sorted(maps.Values(m)) }
 
-// Text returns a page, or with a section only that one. A part of the section's heading is enough.
-func (m Manual) Text(topic, section string) (string, error) {
+// Has reports whether a topic is the name of a page, or leads to one.
+func (m Manual) Has(topic string) bool { return m.place(topic) != "" }
+
+// place returns the page of a topic, with the anchor of its section if it is only a part of the page, or "".
+func (m Manual) place(topic string) string {
 	for file, name := range m {
 		if name == topic || "docs/"+file == topic {
-			return m.render(file, anchor(section))
+			return file
 		}
 	}
-	hint := ""
-	if near := nearest.One(topic, m.Names()); near != "" {
-		hint = "did you mean " + near + "? "
-	}
-	return "", fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
+	return cmp.Or(moved()[topic], synonyms()[topic])
 }
 
-func (m Manual) render(file, section string) (string, error) {
+// Text returns a page, or with a section only that one. A part of the section's heading is enough.
+// The topic and the section together may also be the words of a topic, or the whole heading of a section on any page.
+func (m Manual) Text(topic, section string) (string, error) {
+	topic, section = strings.ToLower(topic), anchor(section)
+	words := strings.TrimSpace(topic + " " + section)
+	place := cmp.Or(m.place(words), m.place(anchor(words)))
+	if place == "" && m.Has(topic) {
+		file, _, _ := strings.Cut(m.place(topic), "#")
+		place = file + "#" + section
+	}
+	if place == "" {
+		place = m.heading(anchor(words))
+	}
+	if place == "" {
+		return "", m.unknown(topic, words)
+	}
+	file, section, _ := strings.Cut(place, "#")
+	return m.render(file, section)
+}
+
+// heading returns the first page that has a heading, with the heading's anchor, or "".
+func (m Manual) heading(name string) string {
+	for _, file := range slices.Sorted(maps.Keys(m)) {
+		if _, _, anchors, err := m.parse(file); err == nil && name != "" && slices.Contains(anchors, name) {
+			return file + "#" + name
+		}
+	}
+	return ""
+}
+
+// unknown returns an error that names the topics that mention the words most often, or else a similar topic.
+func (m Manual) unknown(topic, words string) error {
+	mentions := map[string]int{}
+	for file, name := range m {
+		source, _ := docs.Pages.ReadFile(file) // New has found it
+		if n := strings.Count(anchor(string(source)), anchor(words)); n > 0 && anchor(words) != "" && name != Index {
+			mentions[name] = n
+		}
+	}
+	names := slices.SortedFunc(maps.Keys(mentions), func(a, b string) int { return cmp.Or(mentions[b]-mentions[a], strings.Compare(a, b)) })
+	hint := ""
+	if len(names) > 0 {
+		hint = "it is mentioned in " + strings.Join(names[:min(len(names), 3)], ", ") + "; "
+	} else if near := nearest.One(topic, slices.Concat(m.Names(), slices.Sorted(maps.Keys(synonyms())))); near != "" {
+		hint = "did you mean " + near + "? "
+	}
+	return fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
+}
+
+// parse returns the blocks of a page, and for each block its anchor if it is a heading.
+func (m Manual) parse(file string) (p page, blocks []ast.Node, anchors []string, err error) {
 	source, err := docs.Pages.ReadFile(file)
 	if err != nil {
-		return "", err
+		return page{}, nil, nil, err
 	}
-	p := page{m, file, source}
-	blocks := children(goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source)))
-	if section == "" {
-		return p.blocks(blocks, ""), nil
-	}
-	anchors := make([]string, len(blocks))
+	p = page{m, file, source}
+	blocks = children(goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source)))
+	anchors = make([]string, len(blocks))
 	for i, b := range blocks {
 		if level(b) > 0 {
 			anchors[i] = anchor(p.inline(b))
 		}
+	}
+	return p, blocks, anchors, nil
+}
+
+func (m Manual) render(file, section string) (string, error) {
+	p, blocks, anchors, err := m.parse(file)
+	if err != nil {
+		return "", err
+	}
+	if section == "" {
+		return p.blocks(blocks, ""), nil
 	}
 	first := slices.Index(anchors, section)
 	if first < 0 {
