@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-var writeExamples = flag.Bool("examples", false, "write the output of each runbook that passes into its page")
+var writeExamples = flag.Bool("examples", false, "replace the examples of the runbooks that pass with their output")
 
 const (
 	exampleBegin = "<!-- example: written by e2e/scenarios -->\n"
@@ -29,7 +29,7 @@ var (
 	example     = regexp.MustCompile(`(?s)\n` + exampleBegin + `.*?` + exampleEnd)
 	heading     = regexp.MustCompile(`(?m)^##+ `) // a single # may begin a line of an example
 	clusterName = regexp.MustCompile(`(?m)^cluster: .*`)
-	// verification is the last paragraph of a runbook's form. The example follows it.
+	// verification is the last paragraph of a runbook's form.
 	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
 	// omitted matches lines of progress, etcdutl's log, the table of phases, and differences of the lab's own inventory file.
 	omitted = regexp.MustCompile(`(?m)^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*|^\S+Z\tinfo\t.*\n|^PHASE +FROM +TO\n(\S+ +\S+s +\S+s\n)+|^ +@@.*\n( {6}.*\n)*?.*127\.0\.0\.1, port.*\n( {6}.*\n)*`)
@@ -54,19 +54,18 @@ func (u *user) follow(t *testing.T, page, title string, steps func(*runbook)) {
 	stage(t, title, func(t *testing.T) {
 		path := filepath.Join("../../docs", page)
 		_, text, _ := splitPage(t, path, title)
-		r := &runbook{user: u, t: t, text: text}
+		r := &runbook{user: u, t: t, text: example.ReplaceAllString(text, "")}
 		steps(r)
 		if !*writeExamples || t.Failed() {
 			return
 		}
 		before, text, after := splitPage(t, path, title) // another scenario may have written to the page
-		end := verification.FindStringIndex(text)[1]
 		block := fmt.Sprintf("\n%s```console\n%s```\n%s", exampleBegin, r.output.String(), exampleEnd)
-		must(t, os.WriteFile(path, []byte(before+text[:end]+block+text[end:]+after), 0o644))
+		must(t, os.WriteFile(path, []byte(before+example.ReplaceAllLiteralString(text, block)+after), 0o644))
 	})
 }
 
-// splitPage returns the text of a runbook without its example, and the rest of the page.
+// splitPage returns the text of a runbook, and the rest of the page.
 func splitPage(t *testing.T, path, title string) (before, text, after string) {
 	t.Helper()
 	page, err := os.ReadFile(path)
@@ -78,7 +77,7 @@ func splitPage(t *testing.T, path, title string) (before, text, after string) {
 	if !found || !verification.MatchString(text) {
 		t.Fatalf("%s has no runbook %q", path, title)
 	}
-	return before + "# " + title + "\n", example.ReplaceAllString(text, ""), after
+	return before + "# " + title + "\n", text, after
 }
 
 // shell runs a command, which the runbook must contain except for --yes. It first replaces pairs of placeholders and values.
