@@ -63,7 +63,7 @@ func (c *campaign) missingParameter(t *testing.T) {
 	defer c.keepInventory(t)()
 	c.edit(t, "\nhosts:\n", "\nsysctl: {vm.no_such_thing: 1}\nhosts:\n")
 	c.says(t, 5, []string{"sysctl.vm.no_such_thing"}, "plan")
-	c.says(t, 5, []string{"sysctl.vm.no_such_thing", "nothing was changed"}, "apply")
+	c.says(t, 5, []string{"sysctl.vm.no_such_thing", "no host was changed"}, "apply")
 }
 
 func (c *campaign) maintenanceOfDatabase(t *testing.T) {
