@@ -158,7 +158,7 @@ func TestPodsCanBeUpgraded(t *testing.T) {
 			}
 			hasClaim := slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
 			if recreates := bytes.Contains(o.YAML, []byte("type: Recreate")); recreates != hasClaim {
-				t.Errorf("%s: %s has a claim: %t, and waits for its former pod: %t", a.Name, o.Name, hasClaim, recreates)
+				t.Errorf("%s: %s has a claim: %t, and waits for its previous pod: %t", a.Name, o.Name, hasClaim, recreates)
 			}
 			safe := strings.Split(template.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], ",")
 			for _, v := range template.Spec.Volumes {

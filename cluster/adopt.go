@@ -63,7 +63,7 @@ func (s State) refuseDuringAdoption() error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; `muster help adopt-guide` has the way back", prose.ShortList(hosts))}
+	return &RefusedError{"the adoption from kubeadm", fmt.Sprintf("has not ended on %s: run `muster adopt` again, which continues it; `muster help import return-to-kubeadm` explains how to return to kubeadm", prose.ShortList(hosts))}
 }
 
 // assess adds what is needed of the API, which it reads with kubeadm's credentials.
@@ -137,7 +137,7 @@ func (g Adopt) findings(c *Cluster, s State) ([]preflight.Finding, error) {
 }
 
 var kindAdopt = declareGoal("Adopt", ungated,
-	"it has taken the cluster over from kubeadm: `muster help adopt-guide` has the way back")
+	"it has taken the cluster over from kubeadm: `muster help import return-to-kubeadm` explains how to return to kubeadm")
 
 func (Adopt) kind() goalKind { return kindAdopt }
 

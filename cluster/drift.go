@@ -116,7 +116,7 @@ func (d *Drift) addLeftOut(s State) {
 	for name, err := range s.LeftOut {
 		switch {
 		case errors.Is(err, hostconn.ErrOtherRelease):
-			d.Drifted[name] = []string{"it has the programs of another bundle"}
+			d.Drifted[name] = []string{"it has the binaries of another bundle"}
 		case errors.Is(err, hostconn.ErrNotInstalled):
 			d.Drifted[name] = []string{notInstalled}
 		default:

@@ -52,6 +52,6 @@ func (c *Cluster) backsUp(s State) error {
 		return nil
 	}
 	return &QuorumError{Reason: "too few etcd members are running to create a final backup, so all writes since the newest backup would be lost: " +
-		"`muster apply` with the first site's inventory starts them, or reports why it cannot. " +
+		"`muster apply` with the primary site's inventory starts them, or reports why it cannot. " +
 		"If that site cannot be repaired, turn its machines off and run `muster standby failover`, which says how old the newest backup is"}
 }

@@ -81,7 +81,7 @@ func (c *Cluster) gateConfig(p plan.Plan, run history.Run) gate.Config {
 	}
 	config.Timeout /= 4 // no pod has moved, and the wait prolongs the outage
 	if c.Options.KeepFailed {
-		config.Keep = "the failed state is kept: `muster status` examines it, and `muster undo` restores the former one"
+		config.Keep = "the failed state is kept: `muster status` examines it, and `muster undo` restores the previous one"
 	}
 	return config
 }
@@ -125,7 +125,7 @@ func (c *Cluster) endTrials(ctx context.Context, all map[string]facts.Facts) (ke
 	if len(recovering) == 0 {
 		return kept, false, nil
 	}
-	c.warn("muster has taken back the change of an interrupted run on " + prose.ShortList(slices.Sorted(maps.Keys(recovering))) + ", because it had not passed the health probes")
+	c.warn("muster has rolled back the change of an interrupted run on " + prose.ShortList(slices.Sorted(maps.Keys(recovering))) + ", because it had not passed the health probes")
 	failing, err := gate.Recover(ctx, c.gateConfig(plan.Plan{Goal: kindApply.name}, history.Run{}), recovering)
 	for _, name := range slices.Sorted(maps.Keys(failing)) {
 		c.warn(fmt.Sprintf("%s still fails without that change: %s", name, failing[name].Says))

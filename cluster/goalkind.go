@@ -27,7 +27,7 @@ type gating struct {
 var (
 	ungated           = gating{}
 	gatedAndTakenBack = gating{enabled: true}
-	gatedAndKept      = gatedAndKeptFor("this kind of run is not taken back automatically: repair what `muster status` reports, and run the same command again")
+	gatedAndKept      = gatedAndKeptFor("this kind of run is not rolled back automatically: repair what `muster status` reports, and run the same command again")
 )
 
 // gatedAndKeptFor takes the reason for which a failed change stays, and what to do instead.
@@ -39,7 +39,7 @@ type undoRefusal string
 const (
 	undoneBySteps undoRefusal = "" // each step declares whether it can be undone
 	onlyApply     undoRefusal = "only runs of `muster apply` can be"
-	changesSite   undoRefusal = "it has changed which site runs the cluster or is ready to: see `muster help second-site`"
+	changesSite   undoRefusal = "it has changed which site runs the cluster or is ready to: see `muster help standby-site`"
 )
 
 // goalKinds has all kinds by name, once the package is initialized.
@@ -73,10 +73,10 @@ var (
 	kindJoin = declareGoal("Join", gatedAndTakenBack,
 		"hosts have joined the cluster, and may have pods or a member of etcd: `muster remove HOST` takes one out")
 	kindUpgrade = declareGoal("Upgrade",
-		gatedAndKeptFor("a new version is not taken back automatically: repair the host and run the same command again, or return with `muster rollback`"),
+		gatedAndKeptFor("a new version is not rolled back automatically: repair the host and run the same command again, or return with `muster rollback`"),
 		"it has changed the version of Kubernetes, which must be changed back in a fixed order: `muster rollback` undoes an upgrade, and `muster apply` undoes a rollback")
 	kindAcceptUpgrade = declareGoal("AcceptUpgrade", gatedAndKept,
-		"the cluster may now have objects that the previous version cannot read: the only way back is `muster restore` with an older backup")
+		"the cluster may now have objects that the previous version cannot read: the only rollback is `muster restore` with an older backup")
 	kindRoles = declareGoal("Roles", gatedAndKept,
 		"hosts have left the cluster and joined with other roles: "+wording.ApplyAgain)
 )

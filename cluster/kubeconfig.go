@@ -90,8 +90,8 @@ func (c *Cluster) forgetFormerCA(ctx context.Context, own Kubeconfig) {
 		names, err = kubeconfig.Trust(own.Path, ca)
 	}
 	if err != nil {
-		c.warn(fmt.Sprintf("your kubeconfig still trusts the former CA, run `muster kubeconfig`: %v", err))
+		c.warn(fmt.Sprintf("your kubeconfig still trusts the previous CA, run `muster kubeconfig`: %v", err))
 	} else if len(names) > 0 {
-		c.emit(EventAchieved, fmt.Sprintf("%s no longer trusts the former CA", own.Path))
+		c.emit(EventAchieved, fmt.Sprintf("%s no longer trusts the previous CA", own.Path))
 	}
 }

@@ -172,7 +172,7 @@ func (g Replace) validate(inv inventory.Inventory) error {
 const initFirst = "the new machine has nothing to join: `muster restore BACKUP` recreates the cluster from a backup"
 
 var kindReplace = declareGoal("Replace", ungated,
-	"the former machine's certificates are revoked for good: `muster remove HOST` takes the new one out")
+	"the previous machine's certificates are revoked for good: `muster remove HOST` takes the new one out")
 
 func (Replace) kind() goalKind { return kindReplace }
 

@@ -44,7 +44,7 @@ func (g Recover) losses(s State, _ plan.Plan) []plan.Loss {
 }
 
 func (RotateKeys) losses(State, plan.Plan) []plan.Loss {
-	return loss(plan.LossKeys, "the former key of Secrets, which stays in the backups that need it")
+	return loss(plan.LossKeys, "the previous key of Secrets, which stays in the backups that need it")
 }
 
 func (g Converge) losses(s State, p plan.Plan) []plan.Loss {
@@ -59,7 +59,7 @@ func (g Converge) losses(s State, p plan.Plan) []plan.Loss {
 		}
 	}
 	if g.accepts(s) {
-		all = append(all, loss(plan.LossRollback, "the rollback to the former version of Kubernetes")...)
+		all = append(all, loss(plan.LossRollback, "the rollback to the previous version of Kubernetes")...)
 	}
 	return all
 }

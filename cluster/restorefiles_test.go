@@ -82,12 +82,12 @@ func TestAuthorsOfBackups(t *testing.T) {
 		rotated       pki.Generation // that has the known key
 		want          string         // in the error or the warning
 	}{
-		"genuine":                   {"demo", "demo", known, knownKey, "", ""},
-		"the new CA signs":          {"demo", "demo", both, otherKey, pki.Former, ""},
-		"the former CA still signs": {"demo", "demo", both, otherKey, pki.New, ""},
-		"a copied certificate":      {"demo", "demo", both, otherKey, "", "error: the backup is forged"},
-		"another name":              {"x", "demo", other, otherKey, "", "error: the backup is of cluster x, and the inventory of demo"},
-		"an unknown cluster":        {"x", "x", other, otherKey, "", "error: the author of the backup cannot be verified"},
+		"genuine":                     {"demo", "demo", known, knownKey, "", ""},
+		"the new CA signs":            {"demo", "demo", both, otherKey, pki.Former, ""},
+		"the previous CA still signs": {"demo", "demo", both, otherKey, pki.New, ""},
+		"a copied certificate":        {"demo", "demo", both, otherKey, "", "error: the backup is forged"},
+		"another name":                {"x", "demo", other, otherKey, "", "error: the backup is of cluster x, and the inventory of demo"},
+		"an unknown cluster":          {"x", "x", other, otherKey, "", "error: the author of the backup cannot be verified"},
 	} {
 		files := map[string][]byte{phases.PKI(pki.Kubernetes.CertFile()): test.certs, phases.PKI(pki.Kubernetes.KeyFile()): test.key}
 		if test.rotated != "" {

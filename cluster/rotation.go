@@ -129,7 +129,7 @@ func (s State) withoutLeftovers() State {
 }
 
 var kindRotateCA = declareGoal("RotateCA", gatedAndKept,
-	"it has replaced CAs, and former keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again")
+	"it has replaced CAs, and previous keys are not kept: `muster certs rotate-ca` completes the rotation, or replaces them again")
 
 func (RotateCA) kind() goalKind { return kindRotateCA }
 

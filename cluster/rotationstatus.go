@@ -112,6 +112,6 @@ func (s RotationStatus) String() string {
 	if s.Step == DropFormer || s.Step == PresentNew && s.Complete {
 		next = "run `muster certs rotate-ca --until drop` once everyone has a new kubeconfig"
 	}
-	return fmt.Sprintf("The CAs are being replaced. Step %d of %d, %s, is %s: %s; `muster certs rotate-ca --abort` returns to the former CAs.",
+	return fmt.Sprintf("The CAs are being replaced. Step %d of %d, %s, is %s: %s; `muster certs rotate-ca --abort` returns to the previous CAs.",
 		number, len(stages), s.Step, state, next)
 }

@@ -15,7 +15,7 @@ type RotateKeys struct{}
 func (RotateKeys) validate(inventory.Inventory) error { return nil }
 
 var kindRotateKeys = declareGoal("RotateKeys", gatedAndKept,
-	"it has replaced the key for Secrets, and former keys are not kept: `muster secrets rotate` replaces it again")
+	"it has replaced the key for Secrets, and previous keys are not kept: `muster secrets rotate` replaces it again")
 
 func (RotateKeys) kind() goalKind { return kindRotateKeys }
 

@@ -42,7 +42,7 @@ func secondSite(inv inventory.Inventory) error {
 	if inv.Standby.Primary != "" {
 		return nil
 	}
-	return errors.New("the inventory does not describe a second site: pass the second site's file with -f, and write `standby: {primary: muster.yaml}` in it")
+	return errors.New("the inventory does not describe a standby site: pass the standby site's file with -f, and write `standby: {primary: muster.yaml}` in it")
 }
 
 var kindStandby = declareGoal("Standby", ungated, changesSite)
@@ -95,7 +95,7 @@ func (s State) refuseStandby(inv inventory.Inventory) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("cluster %s runs at its first site (%s): `muster standby setup` prepares this one, and `muster standby failover` continues the cluster here",
+	return fmt.Errorf("cluster %s runs at its primary site (%s): `muster standby setup` prepares this one, and `muster standby failover` continues the cluster here",
 		inv.Cluster, inv.Standby.Primary)
 }
 
@@ -150,10 +150,10 @@ func (g Converge) refuseStoppedSite(c *Cluster, s State) error {
 // of the first site's inventory.
 func (c *Cluster) canContinue(first inventory.Inventory) error {
 	if c.Inventory.Cluster != first.Cluster || c.Inventory.Kubernetes != first.Kubernetes {
-		return fmt.Errorf("the first site has cluster %s with Kubernetes %s, and the inventory of the second one has %s with %s: write the same ones",
+		return fmt.Errorf("the primary site has cluster %s with Kubernetes %s, and the inventory of the second one has %s with %s: write the same ones",
 			first.Cluster, first.Kubernetes, c.Inventory.Cluster, c.Inventory.Kubernetes)
 	}
-	if err := keepsNetworks(first.Network, c.Inventory.Network, "the inventory of the first site"); err != nil {
+	if err := keepsNetworks(first.Network, c.Inventory.Network, "the inventory of the primary site"); err != nil {
 		return err
 	}
 	// A load balancer has addresses of its site, and the second one may do without.
@@ -162,10 +162,10 @@ func (c *Cluster) canContinue(first inventory.Inventory) error {
 		return known.Entry != ""
 	})
 	if len(lost) > 0 {
-		return fmt.Errorf("the first site has add-ons that the inventory of the second one lacks, and would disable: %s: copy the entry `addons`", strings.Join(lost, ", "))
+		return fmt.Errorf("the primary site has add-ons that the inventory of the second one lacks, and would disable: %s: copy the entry `addons`", strings.Join(lost, ", "))
 	}
 	if lost := lostWorkloads(first, c.Inventory); lost != "" {
-		return fmt.Errorf("after a failover, `muster apply` would remove what only the inventory of the first site has: %s: copy the entries `manifests` and `charts`", lost)
+		return fmt.Errorf("after a failover, `muster apply` would remove what only the inventory of the primary site has: %s: copy the entries `manifests` and `charts`", lost)
 	}
 	if !slices.Equal(first.API.ServiceAccountIssuers, c.Inventory.API.ServiceAccountIssuers) {
 		return errors.New("the sites have different issuers of tokens: copy the entry `api.serviceAccountIssuers`")
@@ -173,7 +173,7 @@ func (c *Cluster) canContinue(first inventory.Inventory) error {
 	for _, h := range c.Inventory.Hosts {
 		for _, other := range first.Hosts {
 			if h.Address == other.Address {
-				return fmt.Errorf("%s (%s) is a host of the first site, too: a second site needs hosts of its own", h.Name, h.Address)
+				return fmt.Errorf("%s (%s) is a host of the primary site, too: a standby site needs hosts of its own", h.Name, h.Address)
 			}
 		}
 	}
@@ -266,11 +266,11 @@ func (c *Cluster) missing(ctx context.Context, t plan.Task) string {
 	}
 	switch {
 	case errors.Is(err, hostconn.ErrOtherRelease), errors.Is(err, hostconn.ErrNotInstalled):
-		return "its programs are those of another version, or were never uploaded: run `muster standby setup`"
+		return "its binaries are those of another version, or were never uploaded: run `muster standby setup`"
 	case err != nil:
 		return err.Error()
 	case missing > 0:
-		return fmt.Sprintf("%d programs and images of the bundle are not there: run `muster standby setup`", missing)
+		return fmt.Sprintf("%d binaries and images of the bundle are not there: run `muster standby setup`", missing)
 	}
 	return ""
 }

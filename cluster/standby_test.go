@@ -52,7 +52,7 @@ func TestStandbyPlan(t *testing.T) {
 	// The install that follows uploads nothing but what depends on the backup.
 	for _, forbidden := range []string{facts.ClusterFile, "etcd.service", "kubelet.service", "certificate"} {
 		if strings.Contains(text.String(), forbidden) {
-			t.Errorf("the second site gets %s", forbidden)
+			t.Errorf("the standby site gets %s", forbidden)
 		}
 	}
 }
@@ -66,9 +66,9 @@ func TestWhatASecondSiteRefuses(t *testing.T) {
 		goal cluster.Goal
 		want string
 	}{
-		{"an install", waiting, cluster.Converge{}, "cluster demo runs at its first site (muster.yaml)"},
+		{"an install", waiting, cluster.Converge{}, "cluster demo runs at its primary site (muster.yaml)"},
 		{"a setup where the cluster runs", running, cluster.Standby{Sources: source()}, "is part of cluster demo, which runs at this site"},
-		{"a setup of the first site", first, cluster.Standby{Sources: source()}, "not describe a second site"},
+		{"a setup of the primary site", first, cluster.Standby{Sources: source()}, "not describe a standby site"},
 		{"changes of the restored cluster", running, cluster.Converge{}, ""},
 		{"a restore", waiting, waiting.restore(), ""},
 	} {
@@ -133,12 +133,12 @@ func TestSitesBelongTogether(t *testing.T) {
 	s := secondSite(t, stacked(1, 0)...)
 	for want, change := range map[string]func(*inventory.Inventory){
 		"":                                    func(*inventory.Inventory) {},
-		"the first site has cluster prod":     func(inv *inventory.Inventory) { inv.Cluster = "prod" },
+		"the primary site has cluster prod":   func(inv *inventory.Inventory) { inv.Cluster = "prod" },
 		"would disable: ingress: copy":        func(inv *inventory.Inventory) { inv.Addons = []inventory.Addon{{Name: "ingress"}, {Name: "metallb"}} },
 		"with Kubernetes 1.36.9":              func(inv *inventory.Inventory) { inv.Kubernetes = "1.36.9" },
 		"network.cni is custom in":            func(inv *inventory.Inventory) { inv.Network.CNI = inventory.CustomCNI },
 		"network.domain is example.org in":    func(inv *inventory.Inventory) { inv.Network.Domain = "example.org" },
-		"cp-1 (192.0.2.1) is a host of the f": func(inv *inventory.Inventory) { inv.Hosts = s.Inventory.Hosts },
+		"cp-1 (192.0.2.1) is a host of the p": func(inv *inventory.Inventory) { inv.Hosts = s.Inventory.Hosts },
 	} {
 		first := s.Inventory
 		first.Hosts = newSim(t, "cp-2 control-plane,etcd").Inventory.Hosts
@@ -246,7 +246,7 @@ func TestTheNewestCopyOfAllHosts(t *testing.T) {
 	if err := backups.HasCopy(all, cluster.Backup{Entry: at(3, true)}); err != nil {
 		t.Error(err)
 	}
-	if err := backups.HasCopy(all, cluster.Backup{Entry: at(6, true), On: "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9: no host of the second site has fetched 6: ") ||
+	if err := backups.HasCopy(all, cluster.Backup{Entry: at(6, true), On: "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9: no host of the standby site has fetched 6: ") ||
 		!strings.Contains(err.Error(), "no answer") {
 		t.Errorf("%v", err)
 	}

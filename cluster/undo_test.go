@@ -48,7 +48,7 @@ func TestUndoNamesTheRightCommand(t *testing.T) {
 		"`muster certs rotate-ca`":        {goal: "RotateCA"},
 		"`muster rolling`":                {goal: "Rolling"},
 		"only runs of `muster apply`":     {goal: "OfALaterVersion"},
-		"former ones are not kept":        {"Apply", step.Undoable{Obstacle: &step.Obstacle{Reason: step.ReasonKeys}}},
+		"previous ones are not kept":      {"Apply", step.Undoable{Obstacle: &step.Obstacle{Reason: step.ReasonKeys}}},
 		"on cp-1, file /a was changed":    {"Apply", step.Undoable{Changed: []step.Target{{Kind: step.TargetFile, Name: "/a"}}}},
 		"run b came later":                {"Apply", step.Undoable{Later: "b"}},
 		"before run a is not kept any mo": {"Apply", step.Undoable{Missing: "a"}},

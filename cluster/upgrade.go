@@ -293,7 +293,7 @@ func (g Converge) upgradable(c *Cluster, s State, servers []string) error {
 	}
 	what := changeTo(c.Inventory)
 	if len(g.Hosts) > 0 || g.Phase != "" {
-		return &RefusedError{what, "begins with the API servers: run `muster apply` without the name of a host or, after a rollback, set the former version in the inventory"}
+		return &RefusedError{what, "begins with the API servers: run `muster apply` without the name of a host or, after a rollback, set the previous version in the inventory"}
 	}
 	if s.silent() {
 		return nil // a repair cannot wait for a control plane that is lost

@@ -62,7 +62,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	} else if runs {
 		return c.resume(ctx, s, o)
 	}
-	c.note("looking for a newer backup at the first site")
+	c.note("looking for a newer backup at the primary site")
 	soon, cancel := context.WithTimeout(ctx, lastFetch)
 	hosts := c.backups().Fetch(soon)
 	cancel()
@@ -78,7 +78,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	}
 	answers := c.backups().Answering(ctx, former, ca, hosts)
 	if len(answers) > 0 && !o.Force {
-		return r, unchanged(fmt.Errorf("the first site answers: %s. Two clusters with the same identity would run all pods twice: `muster standby switchover` stops the first one "+
+		return r, unchanged(fmt.Errorf("the primary site answers: %s. Two clusters with the same identity would run all pods twice: `muster standby switchover` stops the first one "+
 			"and loses no data; if it cannot be stopped, turn its machines off. For a drill, pass --force", strings.Join(answers, ", ")))
 	}
 	if r, err = c.planRestore(ctx, a, former, o.Ignore); err != nil {
@@ -93,15 +93,15 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 // failoverQuestion says what is lost, and what answers at the first site.
 func failoverQuestion(m backup.Manifest, s State, answers []string) string {
 	made := m.Created
-	question := fmt.Sprintf("This continues cluster %s at the second site, with its state from %s, %s ago. Everything written since then is lost.",
+	question := fmt.Sprintf("This continues cluster %s at the standby site, with its state from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(time.Since(made)))
 	if len(answers) > 0 {
-		question += fmt.Sprintf(" The first site answers (%s): from now on there are two clusters with the same identity.", strings.Join(answers, ", "))
+		question += fmt.Sprintf(" The primary site answers (%s): from now on there are two clusters with the same identity.", strings.Join(answers, ", "))
 	} else {
-		question += " The first site does not answer. Keep its machines off: they would return as a second cluster with the same identity."
+		question += " The primary site does not answer. Keep its machines off: they would return as a second cluster with the same identity."
 	}
 	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
-		question += fmt.Sprintf(" At the second site, %s cannot be reached and is left out.", strings.Join(away, ", "))
+		question += fmt.Sprintf(" At the standby site, %s cannot be reached and is left out.", strings.Join(away, ", "))
 	}
 	return question
 }
@@ -126,7 +126,7 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 		}
 	}
 	if c.Options.DryRun {
-		return Result{Before: s, Question: &Question{Text: fmt.Sprintf("Cluster %s runs at this site already. This completes it, and removes the nodes of the first site: %s.",
+		return Result{Before: s, Question: &Question{Text: fmt.Sprintf("Cluster %s runs at this site already. This completes it, and removes the nodes of the primary site: %s.",
 			c.Inventory.Cluster, cmp.Or(prose.ShortList(s.FormerNodes(c.Inventory)), "none"))}}, nil
 	}
 	c.note(fmt.Sprintf("cluster %s runs at this site already: completing it", c.Inventory.Cluster))
@@ -136,7 +136,7 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 // complete removes the nodes of the first site, has the hosts of this one join, and ends the fetching of backups.
 func (c *Cluster) complete(ctx context.Context, o FailoverOptions, join func() (Result, error)) (Result, error) {
 	if err := c.removeFormerNodes(ctx, o.Ignore); err != nil {
-		return Result{}, errors.Join(err, errors.New("the cluster has started here, but still has nodes of the first site: run the same command again"))
+		return Result{}, errors.Join(err, errors.New("the cluster has started here, but still has nodes of the primary site: run the same command again"))
 	}
 	r, err := join()
 	if err != nil {
@@ -165,7 +165,7 @@ func (c *Cluster) removeFormerNodes(ctx context.Context, ignore []string) error 
 	if err != nil {
 		return err
 	}
-	c.note("removing the nodes of the first site, so that their pods start here: " + prose.ShortList(nodes))
+	c.note("removing the nodes of the primary site, so that their pods start here: " + prose.ShortList(nodes))
 	// Volumes of local-path stay at the first site, and must not keep the second from starting.
 	if r, err = c.planRemoval(ctx, Remove{Hosts: union(nodes, nil), Dead: true, Drain: leave.Drain{DeleteLocalData: true}}); err == nil {
 		_, err = c.runRemoval(ctx, r)
@@ -187,7 +187,7 @@ func (c *Cluster) runsHereOnly(ctx context.Context, o FailoverOptions) error {
 	if len(answers) == 0 {
 		return nil
 	}
-	return fmt.Errorf("cluster %s runs at both sites, with different data: %s answers, too. Delete the one with the older data: `muster reset -f %s` at the first site, "+
+	return fmt.Errorf("cluster %s runs at both sites, with different data: %s answers, too. Delete the one with the older data: `muster reset -f %s` at the primary site, "+
 		"or `muster reset -f %s` at this one, which `muster standby setup -f %[4]s` then prepares again", c.Inventory.Cluster, strings.Join(answers, ", "), c.Inventory.Standby.Primary, c.File)
 }
 
@@ -211,7 +211,7 @@ func (c *Cluster) firstInventory(ctx context.Context, o FailoverOptions) (invent
 func (c *Cluster) openCopy(ctx context.Context, hosts []backups.Copies, o FailoverOptions) (*backup.Archive, error) {
 	b := backups.NewestCopy(hosts)
 	if b == nil {
-		return nil, errors.New("the second site has no backup that can be restored: `muster standby status` shows why; `muster restore FILE` restores a backup from elsewhere")
+		return nil, errors.New("the standby site has no backup that can be restored: `muster standby status` shows why; `muster restore FILE` restores a backup from elsewhere")
 	}
 	identities, err := c.keys(o.Keys)
 	if err != nil {

@@ -156,7 +156,7 @@ func restoreQuestion(m backup.Manifest, s State) string {
 	question := fmt.Sprintf("This restores cluster %s to its state from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.Ago(time.Since(made)))
 	if away := slices.Sorted(maps.Keys(s.LeftOut)); len(away) > 0 {
-		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the former state, and control planes are left out.", strings.Join(away, ", "))
+		question += fmt.Sprintf(" %s cannot be reached. Turn it off: it has the previous state, and control planes are left out.", strings.Join(away, ", "))
 	}
 	if s.NoRevocations != nil {
 		question += " Hosts that were removed after the backup regain their access: run `muster remove --dead HOST` for each. So do certificates that were revoked after it: run `muster certs revoke` again."

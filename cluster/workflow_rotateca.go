@@ -116,7 +116,7 @@ func (c *Cluster) chooseStages(s State, to pki.Generation, o RotateOptions) (sta
 		}
 	}
 	if stages = s.RotationStages(to); o.Abort && len(stages) == 0 {
-		c.emit(EventAchieved, "The former CAs are no longer trusted, and their keys are being deleted. `muster certs rotate-ca --until drop` completes that.")
+		c.emit(EventAchieved, "The previous CAs are no longer trusted, and their keys are being deleted. `muster certs rotate-ca --until drop` completes that.")
 	}
 	end := slices.IndexFunc(stages, func(one Stage) bool { return one.Name == o.Until }) + 1
 	for _, stage := range stages[end:] {
@@ -186,7 +186,7 @@ func (c *Cluster) confirmDrop(ctx context.Context, own Kubeconfig) error {
 		text += fmt.Sprintf(" Yours is one, %s: run `muster kubeconfig` first.", old)
 	}
 	c.warn(text)
-	return c.ask(ctx, Question{Text: "This drops the former CAs."})
+	return c.ask(ctx, Question{Text: "This drops the previous CAs."})
 }
 
 // rotationStage does the steps of a stage and waits until the cluster is healthy.

@@ -110,10 +110,10 @@ func (c *Cluster) Switchover(ctx context.Context, o FailoverOptions) (r Result, 
 	if err != nil {
 		return r, unchanged(err)
 	}
-	if ok, err := c.consent(ctx, &r, fmt.Sprintf("This stops cluster %s and all its pods at the first site, and continues it at the second one.", c.Inventory.Cluster)); !ok {
+	if ok, err := c.consent(ctx, &r, fmt.Sprintf("This stops cluster %s and all its pods at the primary site, and continues it at the second one.", c.Inventory.Cluster)); !ok {
 		return r, err
 	}
-	stopped := fmt.Errorf("the cluster does not run at the second site: run the same command again, or `muster apply --start-stopped -f %s` to start it at the first one", first.File)
+	stopped := fmt.Errorf("the cluster does not run at the standby site: run the same command again, or `muster apply --start-stopped -f %s` to start it at the primary site", first.File)
 	hosts, current, err := c.move(ctx, first, r.Before)
 	if err != nil {
 		return r, errors.Join(err, stopped)
@@ -143,7 +143,7 @@ func (c *Cluster) canRestore(ctx context.Context, s State, first *Cluster, o Fai
 	if findings := s.Findings(c.Inventory, c.Inventory.Names(), o.Ignore); preflight.Errors(findings) > 0 {
 		return &UnfitError{findings}
 	}
-	c.note("the second site fetches the newest backup")
+	c.note("the standby site fetches the newest backup")
 	hosts := c.backups().Fetch(ctx)
 	if err := backups.CanFetch(hosts, first.Inventory.ControlPlanes()); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (c *Cluster) canRestore(ctx context.Context, s State, first *Cluster, o Fai
 // which could not create a last backup.
 func stoppedQuestion(m backup.Manifest) string {
 	made := m.Created
-	return fmt.Sprintf("The first site was stopped before. This continues cluster %s with the newest backup, from %s, %s ago. Everything written since then is lost.",
+	return fmt.Sprintf("The primary site was stopped before. This continues cluster %s with the newest backup, from %s, %s ago. Everything written since then is lost.",
 		m.Cluster, made.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(time.Since(made)))
 }
 
@@ -173,7 +173,7 @@ func (c *Cluster) move(ctx context.Context, first *Cluster, running State) (host
 	if err != nil {
 		return nil, false, err
 	}
-	c.note("the second site fetches the last backup")
+	c.note("the standby site fetches the last backup")
 	hosts = c.backups().Fetch(ctx)
 	if backups.HasCopy(hosts, last) != nil {
 		hosts = c.backups().Fetch(ctx) // the first one may have joined a run that had begun before

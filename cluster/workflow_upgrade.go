@@ -148,7 +148,7 @@ func (c *Cluster) previousVersion(ctx context.Context) (string, error) {
 	}
 	previous := c.versionBefore(s)
 	if previous == "" {
-		return "", errors.Join(s.Unreachable(c.Inventory.ControlPlanes()...), errors.New("no control plane has the programs of an earlier version of Kubernetes: name the version with --to"))
+		return "", errors.Join(s.Unreachable(c.Inventory.ControlPlanes()...), errors.New("no control plane has the binaries of an earlier version of Kubernetes: name the version with --to"))
 	}
 	return previous, nil
 }

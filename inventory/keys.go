@@ -38,7 +38,7 @@ func (i *Inventory) keys() []key {
 		{"registries", section("registries", &i.Registries, (*reader).registries), "", "image registries: mirrors, credentials, and which registries are allowed"},
 		{"etcd", section("etcd", (*etcdQuota)(&i.EtcdQuota), plain), "", "settings of etcd"},
 		{"backup", section("backup", &i.Backup, plain), "", "backups of the cluster"},
-		{"standby", section("standby", &i.Standby, (*reader).standby), "", "marks this inventory as a second site for disaster recovery"},
+		{"standby", section("standby", &i.Standby, (*reader).standby), "", "marks this inventory as a standby site for disaster recovery"},
 		{"podEvictionTimeout", field(&i.PodEvictionTimeout, (*reader).seconds), "5m",
 			"how long Kubernetes waits after a node has failed before it evicts the node's pods"},
 		{"certificates", section("certificates", &i.Certificates, plain), "", "certificates of hosts and kubelets"},

@@ -14,8 +14,8 @@ type Standby struct {
 
 func (s *Standby) keys() []key {
 	return []key{
-		{"primary", field(&s.Primary, (*reader).localPath), "", "inventory file of the first site; required"},
-		{"maxAge", field(&s.MaxAge, (*reader).maxAge), "", "maximum age of the newest backup at the second site; default: twice backup.every plus one hour"},
+		{"primary", field(&s.Primary, (*reader).localPath), "", "inventory file of the primary site; required"},
+		{"maxAge", field(&s.MaxAge, (*reader).maxAge), "", "maximum age of the newest backup at the standby site; default: twice backup.every plus one hour"},
 	}
 }
 
@@ -31,7 +31,7 @@ func (r *reader) standby(v value) Standby {
 	var s Standby
 	r.section(v, s.keys())
 	if s.Primary == "" && r.clean(v.path) {
-		r.fault(v.path, "add primary: the inventory file of the first site", "a second site without a first one")
+		r.fault(v.path, "add primary: the inventory file of the primary site", "a standby site without a primary site")
 	}
 	return s
 }

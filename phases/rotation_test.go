@@ -31,9 +31,9 @@ func TestCurrentRotation(t *testing.T) {
 		{"both are trusted", state(both, pki.Former), state(both, pki.Former), both},
 		{"a control plane joins", state(both, pki.New), facts.Facts{}, both},
 		{"one control plane signs by the new one", state(both, pki.New), state(both, pki.Former), both},
-		{"one has dropped the former one", state(next, pki.New), state(both, pki.New), next},
+		{"one has dropped the previous one", state(next, pki.New), state(both, pki.New), next},
 		{"one has dropped the new one", state(former, pki.Former), state(both, pki.Former), former},
-		{"all have dropped the former one", state(next, pki.New), state(next, pki.New), nil},
+		{"all have dropped the previous one", state(next, pki.New), state(next, pki.New), nil},
 	} {
 		got := phases.CurrentRotation(map[string]facts.Facts{"cp-1": test.one, "cp-2": test.two})
 		if !reflect.DeepEqual(got.Trust, test.want) || (len(got.CAs) == 2) != (test.want != nil) || got.Reissue != "" || len(got.Sign) > 0 {

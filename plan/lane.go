@@ -297,8 +297,8 @@ type LaneError struct {
 }
 
 func (e *LaneError) Error() string {
-	return fmt.Sprintf("%s not restarted, to keep the rest of lane %s up: %s down or unfinished; repair that first and run the same command again",
-		are(e.Hosts), e.Lane, are(e.Blocking))
+	return fmt.Sprintf("%s not restarted, so that enough hosts stay up: %s down or unfinished; repair that first and run the same command again",
+		are(e.Hosts), are(e.Blocking))
 }
 
 // Unwrap returns ErrNotRun.

@@ -268,7 +268,7 @@ func TestSlotsAreReported(t *testing.T) {
 			t.Errorf("waiting: %s", got)
 		}
 		const text = "b: runtime: failed at \"break\": b/runtime broke\n" +
-			"c is not restarted, to keep the rest of lane workers up: b is down or unfinished; repair that first and run the same command again"
+			"c is not restarted, so that enough hosts stay up: b is down or unfinished; repair that first and run the same command again"
 		if err == nil || err.Error() != text {
 			t.Errorf("got  %v\nwant %s", err, text)
 		}

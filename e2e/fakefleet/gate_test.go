@@ -45,7 +45,7 @@ func TestAHarmfulChangeIsTakenBack(t *testing.T) {
 	f.must(apply("", false))
 
 	failed, _ := errors.AsType[*plan.Error](apply(harmful, false))
-	if failed == nil || !strings.Contains(fmt.Sprint(failed.Evidence), "taken back, and works again") || len(with(fakefleet.Poison)) > 0 {
+	if failed == nil || !strings.Contains(fmt.Sprint(failed.Evidence), "rolled back, and works again") || len(with(fakefleet.Poison)) > 0 {
 		t.Fatalf("%q have the change: %#v", with(fakefleet.Poison), failed)
 	}
 

@@ -258,7 +258,7 @@ func (u *user) programsReplaced(t *testing.T) {
 	t.Log(later.muster(t, "apply"))
 	for _, workload := range workloads {
 		if log := u.kubectl(t, "-n", "kube-system", "logs", workload); !strings.Contains(log, line) {
-			t.Errorf("%s runs the former program:\n%s", workload, log)
+			t.Errorf("%s runs the previous program:\n%s", workload, log)
 		}
 	}
 	later.applyNothing(t, "cp-1", "w-1")

@@ -63,7 +63,7 @@ func (k kubeadmCluster) adopted(t *testing.T, u *user) {
 		run  func(t *testing.T, u *user)
 	}{
 		{"undo names the way back", func(t *testing.T, u *user) {
-			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "`muster help adopt-guide` has the way back") {
+			if r := u.run(t, "muster", "", "undo", "--dry-run"); r.code == 0 || !strings.Contains(r.stderr, "`muster help import return-to-kubeadm` explains how to return to kubeadm") {
 				t.Error(r)
 			}
 		}},

@@ -55,7 +55,7 @@ func (c *campaign) largerReservation(t *testing.T) {
 	for _, command := range []string{"plan", "apply"} {
 		c.says(t, 2, []string{"no room for Deployment default/shop"}, command)
 	}
-	c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory", "taken back, and works again", "w-2: not changed"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
+	c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory", "rolled back, and works again", "w-2: not changed"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
 	c.shopServes(t)
 }
 
@@ -176,7 +176,7 @@ func (c *campaign) notReadyNodes(t *testing.T) {
 	for _, w := range workers {
 		c.edit(t, "- name: "+w+"\n", fmt.Sprintf("- name: %s\n    containerd: {dropIns: [%q]}\n", w, dropIn))
 	}
-	c.says(t, 5, []string{"taken back, and works again"}, "apply")
+	c.says(t, 5, []string{"rolled back, and works again"}, "apply")
 	restore()
 	reached := slices.DeleteFunc(workers, func(w string) bool { return c.on(t, w, "find /etc/containerd -newer /run/before-change") == "" })
 	if len(reached) != 1 {

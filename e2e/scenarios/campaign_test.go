@@ -86,7 +86,7 @@ func TestHealth(t *testing.T) {
 	t.Run("Ctrl-C and the same command", c.repeatedAfterCtrlC)
 	t.Run("a full node is no witness", c.fullWitness)
 	t.Run("files for the next boot", c.invalidAtBoot)
-	t.Run("CoreDNS is taken back", c.harmfulCorefile)
+	t.Run("CoreDNS is rolled back", c.harmfulCorefile)
 	for _, d := range knownDamages() {
 		t.Run(d.name, func(t *testing.T) { c.damage(t, d) })
 	}

@@ -89,7 +89,7 @@ func (c *campaign) newNameServers(t *testing.T) {
 	for _, node := range c.nodes {
 		c.on(t, node, "echo nameserver 10.77.0.2 >>/etc/resolv.conf")
 	}
-	c.exits(t, 0, "former name servers", "status")
+	c.exits(t, 0, "previous name servers", "status")
 	c.muster(t, "apply")
 	if found := c.becomesGreen(t, time.Minute); len(found.causes) > 0 {
 		t.Error(found.text)
@@ -112,8 +112,8 @@ func (c *campaign) killedAtTheGate(t *testing.T) (restore func()) {
 // repeatedAtOnce applies the harmful change again, before the host has undone it. All its steps are done.
 func (c *campaign) repeatedAtOnce(t *testing.T) {
 	restore := c.killedAtTheGate(t)
-	r := c.exits(t, 5, "w-1: taken back, and works again", "apply")
-	contains(t, r.stderr, "taken back the change of an interrupted run")
+	r := c.exits(t, 5, "w-1: rolled back, and works again", "apply")
+	contains(t, r.stderr, "rolled back the change of an interrupted run")
 	restore()
 	must(t, c.judge(t.Context(), t))
 	c.muster(t, "apply", "--yes")
@@ -136,7 +136,7 @@ func (c *campaign) harmfulCorefile(t *testing.T) {
 	restore := c.keepInventory(t)
 	c.edit(t, "\nhosts:\n", "\ndns: {configMap: harmful}\nhosts:\n")
 	c.applyInterrupted(t, interruption{after: "after the change", signal: syscall.SIGINT})
-	c.exits(t, 5, "taken back, and works again", "apply")
+	c.exits(t, 5, "rolled back, and works again", "apply")
 	restore()
 	c.muster(t, "apply", "--yes")
 }
@@ -173,7 +173,7 @@ func (c *campaign) fullWitness(t *testing.T) {
 		c.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "pod/last-"+node)
 	}
 	c.edit(t, "- name: w-2\n", "- name: w-2\n    kubelet: {maxPods: 1}\n")
-	c.exits(t, 5, "w-2: taken back, and works again", "apply")
+	c.exits(t, 5, "w-2: rolled back, and works again", "apply")
 }
 
 // invalidAtBoot has files that no running service reads.
@@ -239,7 +239,7 @@ func TestLostDisks(t *testing.T) {
 func (c *campaign) noHeartbeats(t *testing.T) {
 	restore := c.keepInventory(t)
 	c.edit(t, "\nhosts:\n", "\narguments: {kube-apiserver: {runtime-config: coordination.k8s.io/v1=false}}\nhosts:\n")
-	c.exits(t, 5, "taken back, and works again", "apply")
+	c.exits(t, 5, "rolled back, and works again", "apply")
 	restore()
 	c.muster(t, "apply", "--yes")
 }

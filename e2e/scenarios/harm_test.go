@@ -35,7 +35,7 @@ type interruption struct {
 const (
 	beforeChange = "before the change"
 	atFailure    = "does not pass its health probes"
-	atUndo       = "taking the change back"
+	atUndo       = "rolling back the change"
 )
 
 // drawInterruption returns nil for one change in three.
@@ -145,7 +145,7 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	case r.code == 0:
 		c.count(t, 1, "harmless")
 	case strings.Contains(r.stderr, atUndo):
-		c.count(t, 1, "taken back")
+		c.count(t, 1, "rolled back")
 	default:
 		c.count(t, 1, "refused")
 	}

@@ -31,8 +31,8 @@ var (
 	clusterName = regexp.MustCompile(`(?m)^cluster: .*`)
 	// verification is the last paragraph of a runbook's form.
 	verification = regexp.MustCompile(`(?m)^\*\*Verify:\*\*.*\n(.+\n)*`)
-	// omitted matches lines of progress, etcdutl's log, the table of phases, and differences of the lab's own inventory file.
-	omitted = regexp.MustCompile(`(?m)^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*|^\S+Z\tinfo\t.*\n|^PHASE +FROM +TO\n(\S+ +\S+s +\S+s\n)+|^ +@@.*\n( {6}.*\n)*?.*127\.0\.0\.1, port.*\n( {6}.*\n)*`)
+	// omitted matches lines of progress, etcdutl's log, and differences of the lab's own inventory file.
+	omitted = regexp.MustCompile(`(?m)^ *\d+\.\ds  .*\n(  +[^ \d].*\n)*|^\S+Z\tinfo\t.*\n|^ +@@.*\n( {6}.*\n)*?.*127\.0\.0\.1, port.*\n( {6}.*\n)*`)
 )
 
 // runbook runs the commands of one runbook of the manual, and records their output.

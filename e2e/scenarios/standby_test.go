@@ -32,7 +32,7 @@ func TestStandby(t *testing.T) {
 		r.do("muster standby setup -f standby.yaml")
 		r.do("muster standby status -f standby.yaml")
 	})
-	stage(t, "the second site waits", func(t *testing.T) { u.waits(t, second) })
+	stage(t, "the standby site waits", func(t *testing.T) { u.waits(t, second) })
 	u.follow(t, "disaster-recovery.md", "A drill", drill)
 	u.follow(t, "disaster-recovery.md", "The primary site is lost", func(r *runbook) { failOver(r, second) })
 	u.follow(t, "disaster-recovery.md", "Fail back to the primary site", func(r *runbook) { switchBack(r, second, bare["cp-2"]) })
@@ -121,10 +121,10 @@ func (u *user) waits(t *testing.T, second string) {
 	if keys := u.on(t, "cp-1", "grep -c 'restrict,command=.*muster-etcd share' /root/.ssh/authorized_keys"); keys != "1" {
 		t.Errorf("%s keys can read backups", keys)
 	}
-	if r := u.run(t, "muster", "", "standby", "failover", "-f", second, "--yes"); r.code == 0 || !strings.Contains(r.stderr, "the first site answers: the API server of cp-1") {
+	if r := u.run(t, "muster", "", "standby", "failover", "-f", second, "--yes"); r.code == 0 || !strings.Contains(r.stderr, "the primary site answers: the API server of cp-1") {
 		t.Errorf("two clusters: %s", r)
 	}
-	if r := u.run(t, "muster", "", "init", "-f", second); r.code == 0 || !strings.Contains(r.stderr, "runs at its first site") {
+	if r := u.run(t, "muster", "", "init", "-f", second); r.code == 0 || !strings.Contains(r.stderr, "runs at its primary site") {
 		t.Errorf("a new cluster: %s", r)
 	}
 }

@@ -132,7 +132,7 @@ func TestUndoReturnsToTheStart(t *testing.T) {
 			t.Fatalf("cut at %d: got\n%s\nwant\n%s", at, got, start)
 		}
 		if events, err := h.apply(firstSettings()...); err != nil || strings.Contains(states(events), " changed ") {
-			t.Errorf("cut at %d: %v, the former settings change something:\n%s", at, err, states(events))
+			t.Errorf("cut at %d: %v, the previous settings change something:\n%s", at, err, states(events))
 		}
 		if _, steps = h.reverts(runs...); len(steps) > 0 {
 			t.Errorf("cut at %d: still to undo: %v", at, steps)
@@ -264,6 +264,6 @@ func TestFormerPasswordsAreNotKept(t *testing.T) {
 		t.Errorf("a change beside a password cannot be undone: %+v", u)
 	}
 	if h.succeed(t, conf("password: other\nsize: 2\n")); kept() {
-		t.Error("the former password is kept")
+		t.Error("the previous password is kept")
 	}
 }

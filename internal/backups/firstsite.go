@@ -111,7 +111,7 @@ func CanFetch(all []Copies, sources []string) error {
 		}
 		reasons = append(reasons, c.Host+": "+strings.Join(problems, "; "))
 	}
-	return fmt.Errorf("the second site could not fetch the last backup: %s. `muster standby setup` gives it access to new control planes", strings.Join(reasons, "; "))
+	return fmt.Errorf("the standby site could not fetch the last backup: %s. `muster standby setup` gives it access to new control planes", strings.Join(reasons, "; "))
 }
 
 // HasCopy returns an error unless a control plane of the second site has a backup.
@@ -129,6 +129,6 @@ func HasCopy(all []Copies, b Backup) error {
 		}
 		reasons = append(reasons, c.Problems(time.Now())...)
 	}
-	return &hostconn.HostError{Host: b.On, Err: fmt.Errorf("no host of the second site has fetched %s: %s; see `journalctl -u %s` there",
+	return &hostconn.HostError{Host: b.On, Err: fmt.Errorf("no host of the standby site has fetched %s: %s; see `journalctl -u %s` there",
 		b.Backup.Name, strings.Join(reasons, "; "), templates.StandbyService)}
 }

@@ -55,7 +55,7 @@ func TestHostsGetAChangedAuthority(t *testing.T) {
 	expect := func(when string, got []step.State) {
 		t.Helper()
 		if slices.Contains(got, step.Unchanged) {
-			t.Errorf("%s: %v: the host keeps the former CA", when, got)
+			t.Errorf("%s: %v: the host keeps the previous CA", when, got)
 		}
 	}
 

@@ -23,7 +23,7 @@ import (
 type ArchitectureError struct{ Machine string }
 
 func (e *ArchitectureError) Error() string {
-	return fmt.Sprintf("its processor is %s, and the bundle has no programs for it: use a bundle for %s (`muster help bundle-guide`), or another host",
+	return fmt.Sprintf("its processor is %s, and the bundle has no binaries for it: use a bundle for %s (`muster help bundle-guide`), or another host",
 		e.Machine, cmp.Or(architectures[e.Machine], strings.Join(bundle.Architectures(), " or ")))
 }
 

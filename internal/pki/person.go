@@ -50,7 +50,7 @@ func personal(kind, name string) error {
 	case name == GroupAdmins:
 		return fmt.Errorf("%s %q has full privileges: an administrator of the cluster gets a certificate with `muster kubeconfig`, without a name", kind, name)
 	case strings.HasPrefix(name, "muster:"):
-		return fmt.Errorf("%s %q: names that begin with muster: belong to the cluster's own programs: choose another name", kind, name)
+		return fmt.Errorf("%s %q: names that begin with muster: belong to the cluster's own components: choose another name", kind, name)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestPersonHasNoNameWithRights(t *testing.T) {
 		{"system:node:w-1", "", time.Hour, "belong to Kubernetes"},
 		{"alice", "system:masters", time.Hour, "belong to Kubernetes"},
 		{"alice", pki.GroupAdmins, time.Hour, "`muster kubeconfig`, without a name"},
-		{"muster:balancer:w-1", "", time.Hour, "the cluster's own programs"},
+		{"muster:balancer:w-1", "", time.Hour, "the cluster's own components"},
 		{pki.UserKubeletClient, "", time.Hour, "a component of the cluster"},
 		{"a\nb", "", time.Hour, "control characters"},
 		{"alice ", "", time.Hour, "a space"},

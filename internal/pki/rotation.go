@@ -85,10 +85,10 @@ func NewBridge(formerCert, formerKey, newCert []byte, now time.Time) ([]byte, er
 		return nil, err
 	}
 	if err := validNow(former, now); err != nil {
-		return nil, fmt.Errorf("sign a new CA: the former one: %w", err)
+		return nil, fmt.Errorf("sign a new CA: the previous one: %w", err)
 	}
 	if former.MaxPathLenZero {
-		return nil, errors.New("sign a new CA: the former one has pathlen:0: renew its certificate with the same key and pathlen:1, and apply that first")
+		return nil, errors.New("sign a new CA: the previous one has pathlen:0: renew its certificate with the same key and pathlen:1, and apply that first")
 	}
 	if samePublic(former.PublicKey, next.PublicKey) {
 		return nil, errors.New("the new CA has the same key as the old one: set another CA in the inventory's certificates.ca, or remove that entry")
@@ -103,7 +103,7 @@ func NewBridge(formerCert, formerKey, newCert []byte, now time.Time) ([]byte, er
 	template.SubjectKeyId, template.AuthorityKeyId = next.SubjectKeyId, former.SubjectKeyId
 	der, err := x509.CreateCertificate(rand.Reader, template, former, next.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("sign a new CA by the former one: %w", err)
+		return nil, fmt.Errorf("sign a new CA by the previous one: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der}), nil
 }

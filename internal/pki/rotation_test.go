@@ -76,14 +76,14 @@ func TestBothCAsAreAccepted(t *testing.T) {
 				}
 			}
 			if err := pki.Matches(old, keyPEM, r.next.cert, request, now); err == nil {
-				t.Errorf("from %s to %s: a certificate of the former CA is right after the rotation", from, to)
+				t.Errorf("from %s to %s: a certificate of the previous CA is right after the rotation", from, to)
 			}
 			if !pki.SignedBy(renewed, r.bundle(), pki.ID(r.next.cert)) || pki.SignedBy(old, r.bundle(), pki.ID(r.next.cert)) {
 				t.Errorf("from %s to %s: it is not known which CA has signed", from, to)
 			}
 			// A certificate that is renewed after the rotation has no trace of the former CA.
 			if after := (authority{r.next.cert, r.next.key}).issue(t, key, request); accepts(t, r.former.cert, after) {
-				t.Errorf("from %s to %s: the former CA still counts", from, to)
+				t.Errorf("from %s to %s: the previous CA still counts", from, to)
 			}
 		}
 	}

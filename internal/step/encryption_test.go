@@ -153,7 +153,7 @@ func TestSecretsAreWrittenAgain(t *testing.T) {
 	}
 	api.refuse = 1
 	err := retire.Do(t.Context(), w.Host)
-	if err == nil || !strings.Contains(err.Error(), "1 of 2 Secrets could not be written, so the former key stays") || !strings.Contains(err.Error(), "refused by a webhook") {
+	if err == nil || !strings.Contains(err.Error(), "1 of 2 Secrets could not be written, so the previous key stays") || !strings.Contains(err.Error(), "refused by a webhook") {
 		t.Errorf("got %v", err)
 	}
 	done(t, w, keys, true)

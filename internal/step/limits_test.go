@@ -64,6 +64,6 @@ func TestLargeInventoryCanBeUndone(t *testing.T) {
 	apply(t, w, next)
 	apply(t, w, inverses[0].Back[0])
 	if w.Read(templates.InventoryPath) != text.String() {
-		t.Error("the former inventory is not restored")
+		t.Error("the previous inventory is not restored")
 	}
 }

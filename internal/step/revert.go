@@ -41,7 +41,7 @@ type Undoable struct {
 
 func (r Revert) String() string {
 	if r.Target.Kind == TargetUnit {
-		return r.Target.String() + " with its former files"
+		return r.Target.String() + " with its previous files"
 	}
 	return "restore " + r.Target.String()
 }
@@ -61,7 +61,7 @@ func (r Revert) Step(h *host.Host) (Step, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, fmt.Errorf("the host does not have the former state of %s", r.Target)
+		return nil, fmt.Errorf("the host does not have the previous state of %s", r.Target)
 	}
 	switch s := inverse.Back[0].(type) {
 	case Unit:

@@ -79,7 +79,7 @@ func checks() []check {
 		{"node-network", fatal, false, nodeNetwork, "pods with addresses of network.pods, and flannel alone, on the node's address, with a firewall that forwards", "correct the inventory; with network: {cni: custom} the pod network stays as it is"},
 		{"free-ports", fatal, false, freePorts, "no other program on the ports and addresses of muster's services", "stop the program, which ss -ltnp shows; set api.vip after the adoption"},
 		{"certificate-names", loss, false, certificateNames, "all names of the API server in its new certificate", "add them to the inventory: clients that use them would fail"},
-		{"arguments", loss, false, arguments, "all arguments of kubeadm's programs in the inventory", "add them under `arguments`; `muster inventory check` tells you which ones have an inventory key instead. Accept the rest with --ignore"},
+		{"arguments", loss, false, arguments, "all arguments of kubeadm's components in the inventory", "add them under `arguments`; `muster inventory check` tells you which ones have an inventory key instead. Accept the rest with --ignore"},
 		{"kubelet-settings", loss, false, kubeletSettings, "all settings of the kubelet in the inventory", "write them below `kubelet`, for all hosts or for one"},
 		{"runtime-settings", loss, false, runtimeSettings, "no settings of containerd that muster's configuration lacks", "write registries below `registries`; files in /etc/containerd/certs.d stay in use. Write other runtimes and settings below `containerd`; then accept this with --ignore"},
 		{"static-pods", loss, false, staticPods, "no other static pods than kubeadm's", "keep them with kubelet: {staticPodPath: " + templates.StaticPodsDir + "}; otherwise they end"},
@@ -169,7 +169,7 @@ func (s *subject) identify() string {
 	case s.kubeadm == nil:
 		return "it was not installed with kubeadm"
 	case s.objects == nil && s.host.Has(inventory.ControlPlane) && !s.kubeadm.Has(inventory.APIServer):
-		return "it is no control plane"
+		return "it is not a control plane"
 	case s.objects == nil:
 		return ""
 	}

@@ -34,7 +34,7 @@ func (Phase) Kind() plan.TaskKind { return plan.Prepare }
 
 // About is the help text.
 func (Phase) About() string {
-	return "create the CAs, and a certificate for each program"
+	return "create the CAs, and a certificate for each component"
 }
 
 // Task is the ID of a host's certificates.

@@ -315,7 +315,7 @@ func TestChangeable(t *testing.T) {
 		"a worker that becomes a member": {host("w", worker, etcd), cluster(one, w), cluster(one, host("w", worker, etcd)), true},
 		"a member that becomes a worker": {host("b", worker), cluster(one, two), cluster(one, host("b", worker)), true},
 		"pods get other addresses":       {w, with(inventory.Flannel), with(inventory.UnderlayCNI), true},
-		"and former ones again":          {w, with(inventory.UnderlayCNI), with(inventory.Flannel), false},
+		"and previous ones again":        {w, with(inventory.UnderlayCNI), with(inventory.Flannel), false},
 		"another pod network":            {w, with(inventory.Flannel), with(inventory.CustomCNI), false},
 		"more addresses for pods":        {w, pods("10.244.0.0/16"), pods("10.240.0.0/12"), true},
 		"other addresses for pods":       {w, pods("10.244.0.0/16"), pods("10.128.0.0/12"), false},

@@ -47,7 +47,7 @@ var checks = []check{
 	},
 		"amd64 or arm64", "use another machine: muster has no binaries for this architecture"},
 	{"cluster", Error, otherCluster,
-		"a host that belongs to this cluster or to none", "if `cluster:` was edited in the inventory, restore the former name; otherwise check the host's address. To delete the other cluster, run `muster " +
+		"a host that belongs to this cluster or to none", "if `cluster:` was edited in the inventory, restore the previous name; otherwise check the host's address. To delete the other cluster, run `muster " +
 			"reset` with that cluster's inventory"},
 	{"unchangeable", Error, changed,
 		"the settings that the host was installed with", "undo the edit. To change the address of one of several control planes, run `muster remove` before the edit and `muster join` after it; " +
@@ -121,7 +121,7 @@ var checks = []check{
 		"if a port does not answer, open it before hosts in other subnets join; if only small packets arrive, lower the interface's MTU to their size, because " +
 			"larger packets are dropped silently"},
 	{"proxies", Warning, func(s subject) string { return proxied(s, false) },
-		"no HTTP proxy between the cluster's programs", "remove the proxy setting, or add the listed addresses to NO_PROXY: muster's services need no proxy. To pull images through a proxy, set `proxy` in the inventory"},
+		"no HTTP proxy between the cluster's components", "remove the proxy setting, or add the listed addresses to NO_PROXY: muster's services need no proxy. To pull images through a proxy, set `proxy` in the inventory"},
 	{"login-proxies", Warning, func(s subject) string { return proxied(s, true) },
 		"no HTTP proxy for connections from the host's login shells to the cluster", "add the listed addresses to NO_PROXY"},
 	{"router-advertisements", Error, advertised,

@@ -114,7 +114,7 @@ func (g *Gate) Finish(ctx context.Context, failure error) error {
 	case g.Keep != "":
 		e.Remedy = g.Keep
 	case g.newNetwork && g.hosts[host].slots == 0:
-		e.Remedy = "the pod network can only be changed on all hosts together: `muster undo` restores the former one"
+		e.Remedy = "the pod network can only be changed on all hosts together: `muster undo` restores the previous one"
 	default:
 		states = g.takeBackFailed(ctx)
 		e.Remedy = "correct the inventory, and run `muster apply` again"
@@ -173,7 +173,7 @@ func (g *Gate) unproven() map[*progress]bool {
 func (g *Gate) takeBack(ctx context.Context, on, onlyObjects func(*progress) bool) map[string]string {
 	hosts := g.hostsWith(on)
 	if len(hosts) > 0 {
-		g.Report("taking the change back on " + prose.ShortList(hosts))
+		g.Report("rolling back the change on " + prose.ShortList(hosts))
 	}
 	results := make([]string, len(hosts))
 	var all sync.WaitGroup
@@ -197,7 +197,7 @@ func (g *Gate) takeBackServers(ctx context.Context, states map[string]string) {
 		return p.passed && p.verdict == nil && p.slots == 0 && p.changed(controlplane.Phase{}.Name()) && !p.changed(etcd.Phase{}.Name())
 	})
 	for _, host := range passed {
-		g.Report("taking the change back on " + host)
+		g.Report("rolling back the change on " + host)
 		states[host] = g.takeBackOn(ctx, host, false)
 		if states[host] != worksAgain && !strings.HasPrefix(states[host], stillFails) {
 			return // it may be down, and the next one may have the last API server
@@ -212,22 +212,22 @@ func (g *Gate) takeBackServers(ctx context.Context, states map[string]string) {
 
 // States of a host that was taken back.
 const (
-	worksAgain = "taken back, and works again"
-	stillFails = "taken back, and STILL FAILS (see `muster status`): "
+	worksAgain = "rolled back, and works again"
+	stillFails = "rolled back, and STILL FAILS (see `muster status`): "
 )
 
 func (g *Gate) takeBackOn(ctx context.Context, host string, onlyObjects bool) string {
 	u, err := g.Hosts.TakeBack(ctx, host, protocol.Trial{Run: g.Run, OnlyObjects: onlyObjects})
 	switch {
 	case errtree.Has[*protocol.RemoteError](err):
-		return "NOT taken back: " + err.Error() + "; `muster undo` tries again"
+		return "NOT rolled back: " + err.Error() + "; `muster undo` tries again"
 	case err != nil:
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.hosts[host].settled = true // so that it keeps its trial
 		return "not reached; it undoes the change by itself within 4 minutes, unless it was ill before or was rebooted"
 	case len(u.Targets) == 0:
-		return "NOT taken back: " + cmp.Or(wording.NotUndoable(u), "the run has changed nothing there that could be restored")
+		return "NOT rolled back: " + cmp.Or(wording.NotUndoable(u), "the run has changed nothing there that could be restored")
 	}
 	return g.retest(ctx, host)
 }
@@ -237,7 +237,7 @@ func (g *Gate) retest(ctx context.Context, host string) string {
 	v := g.hosts[host].verdict
 	switch v, err := g.judge(ctx, host, 2*g.Timeout, v != nil && v.findings[0].Fault == fault.HostUnreachable); {
 	case err != nil:
-		return "taken back, and not tested: " + err.Error()
+		return "rolled back, and not tested: " + err.Error()
 	case v != nil:
 		return stillFails + v.findings[0].Says
 	}

@@ -197,7 +197,7 @@ func TestGate(t *testing.T) {
 		undone, says  string
 	}{
 		"a good change uses all slots":     {&world{fails: func(*world, string) bool { return false }}, 20, 5, "", "<nil>"},
-		"a bad change reaches one host":    {&world{fails: (*world).has}, 1, 1, "w-00", "no API [changed: file /a w-00: taken back, and works again w-01,"},
+		"a bad change reaches one host":    {&world{fails: (*world).has}, 1, 1, "w-00", "no API [changed: file /a w-00: rolled back, and works again w-01,"},
 		"or one of its kind":               {&world{fails: func(w *world, h string) bool { return w.has(h) && h >= "w-10" }}, 11, 5, "w-10", "5 more: changed, and passed"},
 		"a host that was ill passes":       {&world{fails: func(_ *world, h string) bool { return h == "w-00" }}, 20, 5, "", "<nil>"},
 		"another cause takes nothing back": {&world{fails: func(w *world, _ string) bool { return len(w.changed) > 0 }}, 1, 1, "", "w-19 fails in the same way"},
@@ -249,7 +249,7 @@ func TestAChangedHostIsNoWitness(t *testing.T) {
 func TestAHarmfulLeaderIsTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{servers: true, fails: func(w *world, _ string) bool { return len(w.changed) == 3 && w.has("w-00") }}
-		if says := w.run(t.Context()); !strings.Contains(says, "w-00, w-01, w-02: taken back, and works again") {
+		if says := w.run(t.Context()); !strings.Contains(says, "w-00, w-01, w-02: rolled back, and works again") {
 			t.Errorf("undone %q: %s", w.undone, says)
 		}
 	})
@@ -326,7 +326,7 @@ func TestTheKubeletHasToKeepItsPods(t *testing.T) {
 			return 110, running
 		}}
 		got := w.run(t.Context())
-		if len(w.changed) != 1 || !containsAll(got, "ended pod /db: OutOfmemory", "correct kubelet.maxPods", "taken back, and works again") {
+		if len(w.changed) != 1 || !containsAll(got, "ended pod /db: OutOfmemory", "correct kubelet.maxPods", "rolled back, and works again") {
 			t.Errorf("%q were changed: %s", w.changed, got)
 		}
 	})
@@ -346,7 +346,7 @@ func TestAFullNodeIsBlamedOnlyIfItHasShrunk(t *testing.T) {
 				return 110, running
 			}}
 			if got := w.run(t.Context()); len(w.undone) != undone {
-				t.Errorf("with room for %d pods, %q were taken back: %s", after, w.undone, got)
+				t.Errorf("with room for %d pods, %q were rolled back: %s", after, w.undone, got)
 			}
 		})
 	}
@@ -359,7 +359,7 @@ func TestAWorkerWithoutATestPodIsTakenBackToo(t *testing.T) {
 			fails: func(w *world, host string) bool { return host != "w-00" && w.has(host) },
 		}
 		if got := w.run(t.Context()); !slices.Contains(w.undone, "w-00") {
-			t.Errorf("%q were taken back: %s", w.undone, got)
+			t.Errorf("%q were rolled back: %s", w.undone, got)
 		}
 	})
 }

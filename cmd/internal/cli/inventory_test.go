@@ -43,7 +43,7 @@ func TestInventoryCheck(t *testing.T) {
 	good := writeInventory(t, validInventory)
 	bad := writeInventory(t, strings.Replace(strings.Replace(validInventory, "[worker]", "[wroker]", 1), "192.0.2.1", "192.0.2", 1))
 	code, out, _ := runInventory(t, "check", "-f", good)
-	if want := good + ": no faults; cluster demo, Kubernetes 1.36.3, 2 hosts (control-plane 1, etcd 1, worker 1)\n"; code != exit.OK || out != want {
+	if want := good + ": no errors; cluster demo, Kubernetes 1.36.3, 2 hosts (control-plane 1, etcd 1, worker 1)\n"; code != exit.OK || out != want {
 		t.Errorf("exit %d, printed %q; want %q", code, out, want)
 	}
 	code, out, errOut := runInventory(t, "check", "-f", bad)

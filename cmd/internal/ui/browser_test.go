@@ -229,7 +229,7 @@ func TestBrowserExplainsACrash(t *testing.T) {
 	b.do(chromedp.Navigate(b.base + "pods?cluster=berlin&q=migrate"))
 	b.await(`document.querySelector("tbody tr")?.cells[3].textContent == "5"`)
 	b.do(chromedp.Navigate(b.base + "pod?cluster=berlin&namespace=shop&name=migrate"))
-	b.shows("container schema has ended 5 times")
+	b.shows("container schema restarted 5 times")
 	b.picture("crash")
 	b.value(`[...document.links].find((a) => a.textContent == "Log until exit code 2").click()`)
 	b.shows("previous: false")

@@ -146,7 +146,7 @@ func releasesPage(r *request) {
 		found.items = all
 		return found, nil
 	}}
-	releases.show(r, "Programs on the hosts", func(s *section, found partial[inspect.Release]) {
+	releases.show(r, "Binaries on the hosts", func(s *section, found partial[inspect.Release]) {
 		used := map[string]int{} // versions, by artifact
 		for _, one := range found.items {
 			used[one.Artifact] += min(len(one.InUse), 1)
@@ -162,6 +162,6 @@ func releasesPage(r *request) {
 			}
 			rows = append(rows, []cell{text(one.Artifact), text(cmp.Or(one.Version, "unknown")), how, prose(words.ShortList(one.InUse)), prose(words.ShortList(one.Kept))})
 		}
-		r.table(s, "Program, Version, State, In use on, Kept on", rows, found.warn(s, "No programs are installed."))
+		r.table(s, "Binary, Version, State, In use on, Kept on", rows, found.warn(s, "No binaries are installed."))
 	})
 }

@@ -63,7 +63,7 @@ func (b *bench) render(where document.Place) []byte {
 	}
 	row("`muster apply`", b.muster)
 	row("kubeadm's procedure, as a script", b.peer)
-	row("the part of that which copies programs and images", b.copying)
+	row("the part of that which copies binaries and images", b.copying)
 	text.WriteString("\nBoth sides send the new version over SSH, and keep their versions of etcd and CoreDNS. muster's time includes its backup, and the probes of each host.\n")
 	return text.Bytes()
 }

@@ -59,7 +59,7 @@ func (f Fetcher) Run(ctx context.Context) Run {
 	}
 	there := f.list(ctx, run.Sources)
 	if !slices.ContainsFunc(run.Sources, func(a Answer) bool { return a.Problem == "" }) {
-		problems = append(problems, errors.New("no control plane of the first site answers"))
+		problems = append(problems, errors.New("no control plane of the primary site answers"))
 	}
 	var after time.Time
 	if i := newest(have); i >= 0 {

@@ -116,7 +116,7 @@ func TestTheNewestBackupIsFetched(t *testing.T) {
 		t.Errorf("%+v", run)
 	}
 	s.off["cp-1"] = true
-	s.fetches("22-11:30 22-09:00", "no control plane of the first site answers")
+	s.fetches("22-11:30 22-09:00", "no control plane of the primary site answers")
 }
 
 func TestDamagedBackupsAreNotKept(t *testing.T) {

@@ -79,7 +79,7 @@ func dial(ctx context.Context, c backup.SFTP) (*ssh.Client, error) {
 	if err != nil {
 		conn.Close()
 		if strings.Contains(err.Error(), "unable to authenticate") { // the error has no type
-			err = fmt.Errorf("%w: a second site gets access with `muster standby setup`; for an SFTP destination, this line has to be in ~%s/.ssh/authorized_keys there: %s", err, c.User, publicLine(key))
+			err = fmt.Errorf("%w: a standby site gets access with `muster standby setup`; for an SFTP destination, this line has to be in ~%s/.ssh/authorized_keys there: %s", err, c.User, publicLine(key))
 			if key.PublicKey().Type() == ssh.KeyAlgoED25519 {
 				err = fmt.Errorf("%w; a server in FIPS mode refuses ed25519: then delete %s, and the next run creates an ECDSA key", err, c.Key)
 			}

@@ -133,7 +133,7 @@ func (f Finder) OfThisRelease(b *bundle.Bundle) (_ *bundle.Bundle, note string) 
 		own = f.Own()
 	}
 	if own != nil {
-		return own.WithKubernetes(b), note + ": Kubernetes is taken from it, and all other programs from " + own.Dir() + "."
+		return own.WithKubernetes(b), note + ": Kubernetes is taken from it, and all other binaries from " + own.Dir() + "."
 	}
 	return b, note + fmt.Sprintf(", and may not work alone: put a bundle of %s beside muster, or run `muster bundle build --kubernetes %s`.", version.Version, kubernetes.Nearest(f.Kubernetes).Version)
 }

@@ -73,7 +73,7 @@ func TestBundlesOfARollback(t *testing.T) {
 			}
 			f.Kubernetes = "1.37.3"
 			if b, err := f.Any(); (err == nil) != (c.asks != "") || err == nil && b.Kubernetes() != c.asks {
-				t.Errorf("%+v: the former version is found with %v", c, err)
+				t.Errorf("%+v: the previous version is found with %v", c, err)
 			}
 		}
 	}

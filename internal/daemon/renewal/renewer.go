@@ -89,7 +89,7 @@ func (r Renewer) certificate(ctx context.Context, c certstep.Certificate) error 
 	if err := c.Do(ctx, r.Host); err != nil {
 		return err
 	}
-	r.Logf("%s is renewed: the former one %v", c, why)
+	r.Logf("%s is renewed: the previous one %v", c, why)
 	return nil
 }
 

@@ -214,7 +214,7 @@ func (a *Allocator) assign(ctx context.Context, p pod, f family, s state) error 
 			if exists, err := a.exists(ctx, p.parent(), p.Metadata.UID); err != nil || !exists {
 				return err
 			}
-			return a.write(ctx, pass(one, p), "give the pod %s its former address %s", p, one.addr())
+			return a.write(ctx, pass(one, p), "give the pod %s its previous address %s", p, one.addr())
 		}
 	}
 	// When many pods start at once, other allocators have assigned addresses that are yet to be received.

@@ -325,7 +325,7 @@ func moves(t *testing.T, from, to *node, former container) (next container) {
 	next = container{NsHandle: netnstest.New(t), name: former.name}
 	to.assign(next.name, fixed4, fixed6)
 	if _, err := to.add(next); err == nil || !strings.Contains(err.Error(), fixed4+" is in use by the machine with the MAC address") {
-		t.Fatalf("while the former host still answers: %v", err)
+		t.Fatalf("while the previous host still answers: %v", err)
 	}
 	to.remove(next)
 	from.configure(inventory.Underlay{Addresses: []inventory.AddressRange{{First: netip.MustParseAddr(other4), Last: netip.MustParseAddr(other4)}}})
@@ -335,7 +335,7 @@ func moves(t *testing.T, from, to *node, former container) (next container) {
 	from.must(func() error {
 		served, err := Uplink(from.config).Served()
 		if len(served) > 0 {
-			t.Errorf("the former host still serves %v", served)
+			t.Errorf("the previous host still serves %v", served)
 		}
 		return err
 	})
@@ -353,13 +353,13 @@ func replaced(t *testing.T, on *node, former container) {
 	next := container{NsHandle: netnstest.New(t), name: former.name + "-next"}
 	on.assign(next.name, fixed4, fixed6)
 	if _, err := on.add(next); err == nil || !strings.Contains(err.Error(), fixed4+" is used by another pod of this host") {
-		t.Fatalf("while the former pod still runs: %v", err)
+		t.Fatalf("while the previous pod still runs: %v", err)
 	}
 	on.remove(next)
 	on.must(func() error {
 		served, err := Uplink(on.config).Served()
 		if !served[netip.MustParseAddr(fixed4)] {
-			t.Error("the host no longer answers for the former pod")
+			t.Error("the host no longer answers for the previous pod")
 		}
 		return err
 	})

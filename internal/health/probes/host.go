@@ -71,7 +71,7 @@ func upstream(h *host.Host) *diagnose.Finding {
 	if len(pods) == 0 {
 		return nil
 	}
-	return diagnose.About("", fault.DNSUpstream, "CoreDNS still has the former name servers of this host", pods...)
+	return diagnose.About("", fault.DNSUpstream, "CoreDNS still has the previous name servers of this host", pods...)
 }
 
 func readNode(ctx context.Context, h *host.Host) (diagnose.Node, error) {

@@ -159,7 +159,7 @@ func TestExplain(t *testing.T) {
 		revision, want string
 		final          bool
 	}{
-		{api{"pods": testPod("a-0", "w-1", "", crashes)}, "", "pod a-0: container main has ended 4 times, the last time with exit code 2", true},
+		{api{"pods": testPod("a-0", "w-1", "", crashes)}, "", "pod a-0: container main restarted 4 times, and last exited with exit code 2", true},
 		{api{"pods": testPod("a-0", "w-1", "", crashes)}, "new", "does not replace a pod of its previous template", true},
 		{api{"pods": testPod("a-0", "w-1", "", creating)}, "", "does not start yet", false},
 		{api{"pods": testPod("a-0", "w-1", "", creating), "events": `{reason: FailedMount, message: 'configmap "x" not found'}`}, "", `configmap "x" not found`, true},

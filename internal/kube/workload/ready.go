@@ -98,7 +98,10 @@ func (c Container) notReady(events []string) *Cause {
 	case waiting != nil && waitsFor(waiting.Reason) != "":
 		return &Cause{Says: name + " does not start" + after(waiting.Reason, waiting.Message), Remedy: waitsFor(waiting.Reason), Final: true}
 	case exit != nil && c.State.Running == nil:
-		says := fmt.Sprintf("%s has ended %s, the last time with %s", name, Times(max(c.RestartCount, 1)), exit)
+		says := fmt.Sprintf("%s exited with %s", name, exit)
+		if c.RestartCount > 0 {
+			says = fmt.Sprintf("%s restarted %s, and last exited with %s", name, Times(c.RestartCount), exit)
+		}
 		if exit.Reason == "StartError" { // other messages are what the program has written
 			says += after(exit.Message)
 		}

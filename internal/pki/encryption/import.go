@@ -22,7 +22,7 @@ func Import(data []byte) ([]Key, error) {
 		data, err = json.Marshal(document)
 	}
 	if err != nil || json.Unmarshal(data, &c) != nil || len(c.Resources) == 0 {
-		return nil, errors.New("it is no EncryptionConfiguration")
+		return nil, errors.New("it is not an EncryptionConfiguration")
 	}
 	if len(c.Resources) != 1 || !slices.Equal(c.Resources[0].Resources, []string{"secrets"}) {
 		return nil, errors.New("it is for other resources than Secrets")

@@ -131,7 +131,7 @@ var _ = step.Declare[NoFlannelHostPorts]("flannel-host-ports", step.ReasonOther)
 // hostPortChain has a rule for each pod (github.com/containernetworking/plugins, plugins/meta/portmap).
 const hostPortChain = "CNI-HOSTPORT-DNAT"
 
-func (NoFlannelHostPorts) String() string { return "no host ports of the former pod network" }
+func (NoFlannelHostPorts) String() string { return "no host ports of the previous pod network" }
 
 // Touches returns the reconciler, which is restarted.
 func (NoFlannelHostPorts) Touches() []step.Touch {

@@ -293,7 +293,7 @@ func (c Certificate) fits(cert, key, ca []byte, h *host.Host) error {
 		return err
 	}
 	if !pki.SignedBy(cert, ca, c.Issuer) {
-		return errors.New("it was signed by the former CA")
+		return errors.New("it was signed by the previous CA")
 	}
 	return nil
 }

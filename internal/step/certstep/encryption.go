@@ -149,5 +149,5 @@ func (l KeysLoaded) Done(ctx context.Context, h *host.Host) (bool, error) {
 	case "":
 		return false, errors.New("the API server runs without encryption: `muster apply` changes that")
 	}
-	return false, errors.New("the API server has the former keys, and reads the file every minute")
+	return false, errors.New("the API server has the previous keys, and reads the file every minute")
 }

@@ -29,7 +29,9 @@ const publishedCAs = kube.SystemConfigMaps + "/extension-apiserver-authenticatio
 // publishedKeys are the keys of the ConfigMap with CAs.
 var publishedKeys = map[string]pki.CA{"client-ca-file": pki.Kubernetes, "requestheader-client-ca-file": pki.FrontProxy}
 
-func (PublishedCAs) String() string { return "no former CA in the ConfigMap for extension API servers" }
+func (PublishedCAs) String() string {
+	return "no previous CA in the ConfigMap for extension API servers"
+}
 
 // Touches returns nil: the step changes nothing on the host.
 func (PublishedCAs) Touches() []step.Touch { return nil }
@@ -52,7 +54,7 @@ func (p PublishedCAs) Do(ctx context.Context, h *host.Host) error {
 			return err
 		}
 	}
-	return fmt.Errorf("gave up after %d conflicts: an API server still has the former CA, or another client keeps changing the ConfigMap", step.ObjectTries)
+	return fmt.Errorf("gave up after %d conflicts: an API server still has the previous CA, or another client keeps changing the ConfigMap", step.ObjectTries)
 }
 
 // difference returns the lists that have to be replaced.

@@ -33,7 +33,7 @@ func (r RetireKeys) Reviewed() step.Step {
 }
 
 func (r RetireKeys) String() string {
-	return "write all Secrets with the new key, and remove the former one"
+	return "write all Secrets with the new key, and remove the previous one"
 }
 
 // Do writes the Secrets and the file.
@@ -62,7 +62,7 @@ func (r RetireKeys) DoReporting(ctx context.Context, h *host.Host, report func(s
 	}
 	if len(refused) > 0 {
 		const most = 10
-		return fmt.Errorf("%d of %d Secrets could not be written, so the former key stays: %w", len(refused), len(secrets), errors.Join(refused[:min(len(refused), most)]...))
+		return fmt.Errorf("%d of %d Secrets could not be written, so the previous key stays: %w", len(refused), len(secrets), errors.Join(refused[:min(len(refused), most)]...))
 	}
 	return r.EncryptionKeys.Do(ctx, h)
 }

@@ -28,7 +28,7 @@ func (b BridgeCertificate) path() string { return step.InPKI(b.CA.Bridge().CertF
 func (BridgeCertificate) ReadsClock() {}
 
 func (b BridgeCertificate) String() string {
-	return fmt.Sprintf("new %s CA, signed by the former one", b.CA)
+	return fmt.Sprintf("new %s CA, signed by the previous one", b.CA)
 }
 
 // Touches returns the certificate.

@@ -78,7 +78,7 @@ var _ = step.Declare[NoMember]("no-member", step.ReasonOther)
 // MemberDir has the database and the log of a host's member.
 const MemberDir = templates.EtcdDataDir + "/member"
 
-func (n NoMember) String() string { return "no data of the former etcd" }
+func (n NoMember) String() string { return "no data of the previous etcd" }
 
 // Touches returns the directory of the member's data.
 func (n NoMember) Touches() []step.Touch { return memberData() }

@@ -173,7 +173,7 @@ func readFormer(h *host.Host) (map[string]string, error) {
 		err = json.Unmarshal(text, &former)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the former values of kernel parameters: %w", err)
+		return nil, fmt.Errorf("read the previous values of kernel parameters: %w", err)
 	}
 	return former, nil
 }

@@ -134,7 +134,7 @@ type AddonPruned struct {
 
 var _ = step.Declare[AddonPruned]("addon-pruned", step.ReasonAddons)
 
-func (a AddonPruned) String() string { return "no former objects of add-on " + a.Addon }
+func (a AddonPruned) String() string { return "no previous objects of add-on " + a.Addon }
 
 // Touches returns nil: the step changes nothing on the host.
 func (a AddonPruned) Touches() []step.Touch { return nil }

@@ -135,7 +135,7 @@ func (a AddonClaim) conflict(have *apistep.Claim) string {
 		return fmt.Sprintf("the claim kube-system/%s is being deleted, and waits for its pod to end: %s", a.Addon, a.startOver())
 	case a.lacksClass(have):
 	case !a.AnyClass && class != a.Class:
-		return fmt.Sprintf("the volume cannot change its StorageClass from %q to %q: write the former one again, or %s", class, a.Class, a.startOver())
+		return fmt.Sprintf("the volume cannot change its StorageClass from %q to %q: write the previous one again, or %s", class, a.Class, a.startOver())
 	case a.growth(have) < 0:
 		return fmt.Sprintf("the volume cannot shrink to %s: write `size: %s`, or %s", a.Size, &have.Spec.Resources.Requests.Storage, a.startOver())
 	}

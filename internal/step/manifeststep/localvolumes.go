@@ -61,7 +61,7 @@ func (n NoLocalVolumes) Refusal(all []kube.PinnedVolume) error {
 	for _, v := range lost {
 		names = append(names, v.String())
 	}
-	return fmt.Errorf("the cluster would lose %s: copy the data that you need (see `muster help slips local-volumes`), and run the command again with --delete-local-data", prose.ShortList(names))
+	return fmt.Errorf("the cluster would lose %s: copy the data that you need (see `muster help volumes`), and run the command again with --delete-local-data", prose.ShortList(names))
 }
 
 // NoAddonClaims deletes the claims of add-ons whose local volumes were on a node that has left

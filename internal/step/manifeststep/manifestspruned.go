@@ -29,7 +29,7 @@ type ManifestsPruned struct {
 
 var _ = step.Declare[ManifestsPruned]("manifests-pruned", step.ReasonOther)
 
-func (ManifestsPruned) String() string { return "remove former manifests and charts" }
+func (ManifestsPruned) String() string { return "remove previous manifests and charts" }
 
 // Touches returns nil: the step changes nothing on the host.
 func (ManifestsPruned) Touches() []step.Touch { return nil }

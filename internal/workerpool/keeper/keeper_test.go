@@ -173,7 +173,7 @@ func TestBudgetsAndVolumesKeepAMember(t *testing.T) {
 	}
 	w.scale(2)
 	if nodes, err = w.store.Nodes(t.Context()); err != nil || len(w.record().In(workerpool.Ready)) != 2 || nodes[members[0].Name].Spec.Unschedulable || len(w.running) != 2 {
-		t.Fatalf("the leaving member was not taken back: %+v, %v", w.record(), err)
+		t.Fatalf("the leaving member was not rolled back: %+v, %v", w.record(), err)
 	}
 	for _, path := range []string{volume, budget} {
 		w.delete(path)

@@ -86,16 +86,16 @@ func explainRotation(ctx context.Context, c *session.Session, r cluster.Rotation
 	switch {
 	case len(r.Stages) == 0 && len(r.Left) == 0:
 	case len(r.Left) == 0:
-		c.Say("next: write all other kubeconfigs once more. They still trust the former CA, and anyone with its key could pose as the API server:\n" +
+		c.Say("next: write all other kubeconfigs once more. They still trust the previous CA, and anyone with its key could pose as the API server:\n" +
 			"  muster kubeconfig --user NAME --group GROUP\n" +
 			"Then restart the pods that use the API and started before the rotation, as `muster help rotate-ca` explains")
 	case r.Left[0] != cluster.StageDrop:
-		c.Say("next: `muster certs rotate-ca` continues, and `muster certs rotate-ca --abort` returns to the former CAs")
+		c.Say("next: `muster certs rotate-ca` continues, and `muster certs rotate-ca --abort` returns to the previous CAs")
 	default:
 		c.Say("next: write all kubeconfigs again, which then have both CAs:\n" +
 			"  muster kubeconfig                              # yours\n" +
 			"  muster kubeconfig --user NAME --group GROUP    # those of other people\n" +
-			"and end the trust in the former CA:\n" +
+			"and end the trust in the previous CA:\n" +
 			"  muster certs rotate-ca --until drop")
 		if people := c.Access().CertificateUsers(ctx); len(people) > 0 {
 			c.Say("These people log in with certificates: %s.", strings.Join(people, ", "))

@@ -45,13 +45,13 @@ func TestPrintStandby(t *testing.T) {
 	good := backups.Copies{Host: "cp-1", Report: standby.Report{
 		Backups: []backup.Entry{entry}, LastRun: &standby.Run{}, LastTest: &standby.Test{Time: now.Add(-30 * time.Hour)}, FreeBytes: 40e9, MaxAgeSeconds: 46800,
 	}}
-	bad := backups.Copies{Host: "cp-2", Report: standby.Report{LastRun: &standby.Run{Problem: "no control plane of the first site answers", Sources: []standby.Answer{
+	bad := backups.Copies{Host: "cp-2", Report: standby.Report{LastRun: &standby.Run{Problem: "no control plane of the primary site answers", Sources: []standby.Answer{
 		{Name: "cp-1", Problem: "dial tcp 10.0.0.11:22: i/o timeout"},
 	}}, LastTest: &standby.Test{Backup: "demo-20261222T010203Z-cp-1.backup", Problem: "revision 5, want 6"}, FreeBytes: 1e9, MaxAgeSeconds: 46800}}
 	var out bytes.Buffer
 	for _, st := range []standbyStatus{
 		judgeStandby(inv, "standby.yaml", []backups.Copies{good}, nil, now),
-		judgeStandby(inv, "standby.yaml", []backups.Copies{good, bad, {Host: "cp-3", Problem: "reach 10.1.0.13:22: no answer within 15s"}}, []string{"w-1: 3 programs and images of the bundle are not there: run `muster standby setup`"}, now),
+		judgeStandby(inv, "standby.yaml", []backups.Copies{good, bad, {Host: "cp-3", Problem: "reach 10.1.0.13:22: no answer within 15s"}}, []string{"w-1: 3 binaries and images of the bundle are not there: run `muster standby setup`"}, now),
 		judgeStandby(inv, "standby.yaml", []backups.Copies{{Host: "cp-1", Joined: true}}, nil, now),
 		judgeStandby(older, "standby.yaml", []backups.Copies{good}, nil, now),
 	} {

@@ -28,18 +28,18 @@ func (o *failoverOptions) addFlags(cmd *cobra.Command) {
 func newFailoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
-		Use: "failover", Short: "Fail over to the second site after the first site is lost", Args: cobra.NoArgs,
+		Use: "failover", Short: "Fail over to the standby site after the primary site is lost", Args: cobra.NoArgs,
 		Example: "muster standby failover -f second.yaml --dry-run",
-		Long: "Start the cluster at the second site after the first site is lost. muster tries once more to fetch the newest backup, prints the " +
-			"backup's age, and restores it on the hosts of the second site. Writes made after that backup are lost.\n\n" +
-			"muster refuses to fail over while the first site is reachable, because two clusters with the same identity would both run every pod and write to the " +
-			"same external systems. In that case use `muster standby switchover`, which stops the first site and loses no writes.\n\n" +
+		Long: "Start the cluster at the standby site after the primary site is lost. muster tries once more to fetch the newest backup, prints the " +
+			"backup's age, and restores it on the hosts of the standby site. Writes made after that backup are lost.\n\n" +
+			"muster refuses to fail over while the primary site is reachable, because two clusters with the same identity would both run every pod and write to the " +
+			"same external systems. In that case use `muster standby switchover`, which stops the primary site and loses no writes.\n\n" +
 			"If the command is interrupted, run it again to resume.",
 		SuggestFor: []string{"activate", "promote", "takeover"},
 		RunE:       o.RunE(session.Changes, o.runFailover),
 	}
 	o.addFlags(cmd)
-	cmd.Flags().BoolVar(&o.failover.Force, "force", false, "fail over even if the first site is reachable, as in a drill; backup.copies is then ignored")
+	cmd.Flags().BoolVar(&o.failover.Force, "force", false, "fail over even if the primary site is reachable, as in a drill; backup.copies is then ignored")
 	return cmd
 }
 
@@ -50,13 +50,13 @@ func (o *failoverOptions) runFailover(ctx context.Context, c *session.Session, _
 func newSwitchoverCommand() *cobra.Command {
 	var o failoverOptions
 	cmd := &cobra.Command{
-		Use: "switchover", Short: "Stop the first site, and move the cluster to the second site", Args: cobra.NoArgs,
+		Use: "switchover", Short: "Stop the primary site, and move the cluster to the standby site", Args: cobra.NoArgs,
 		Example: "muster standby switchover -f second.yaml",
-		Long: "Move the running cluster to the second site. muster stops the API servers at the first site and creates a final backup, " +
-			"which the second site fetches. Then muster stops all services and pods at the first site, and restores the backup at the " +
-			"second site. No API object is lost, but the contents of volumes are not moved.\n\n" +
-			"If the switchover fails before the second site is running, you can restart the first site: run " +
-			"`muster apply --start-stopped` with the first site's inventory.\n\n" +
+		Long: "Move the running cluster to the standby site. muster stops the API servers at the primary site and creates a final backup, " +
+			"which the standby site fetches. Then muster stops all services and pods at the primary site, and restores the backup at the " +
+			"standby site. No API object is lost, but the contents of volumes are not moved.\n\n" +
+			"If the switchover fails before the standby site is running, you can restart the primary site: run " +
+			"`muster apply --start-stopped` with the primary site's inventory.\n\n" +
 			"If the command is interrupted, run it again to resume.",
 		RunE: o.RunE(session.Changes, o.runSwitchover),
 	}
@@ -79,11 +79,11 @@ func (o *failoverOptions) move(ctx context.Context, c *session.Session, workflow
 		return err
 	}
 	if o.failover.Force { // the entry of the kubeconfig stays that of the cluster that serves
-		c.Say("Cluster %s runs at the second site, too. `muster kubeconfig -f %s --context drill` gives you access, and `muster reset -f %[2]s` ends the drill.", c.Inventory.Cluster, c.File)
+		c.Say("Cluster %s runs at the standby site, too. `muster kubeconfig -f %s --context drill` gives you access, and `muster reset -f %[2]s` ends the drill.", c.Inventory.Cluster, c.File)
 		return nil
 	}
 	err = c.LogIn(ctx, o.failover.Kubeconfig)
-	c.Say("Cluster %s runs at the second site, and %s is its inventory now. Next: point your clients at %s. `muster help second-site` describes the way back.",
+	c.Say("Cluster %s runs at the standby site, and %s is its inventory now. Next: point your clients at %s. `muster help disaster-recovery` describes how to fail back.",
 		c.Inventory.Cluster, c.File, c.Inventory.API.Endpoint)
 	return err
 }

@@ -38,7 +38,7 @@ func NewRestoreCommand() *cobra.Command {
 			"damaged. Then muster stops the control plane on all hosts, starts etcd and one API server from the backup, and joins " +
 			"the other hosts. Each host keeps its previous etcd data under another name.\n\n" +
 			"If you have no inventory file, the command only writes out the inventory from the backup. To restore on new machines, " +
-			"change the addresses in that file, keep the names and networks, and run the command again. muster refuses while the former control plane still serves: to practice beside it, pass --drill.\n\n" +
+			"change the addresses in that file, keep the names and networks, and run the command again. muster refuses while the previous control plane still serves: to practice beside it, pass --drill.\n\n" +
 			"Writes made after the backup are lost. Pods on the existing hosts keep running if the backup contains them.",
 		SuggestFor:        []string{"recover"},
 		Args:              cobra.ExactArgs(1),

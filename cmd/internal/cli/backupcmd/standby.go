@@ -25,11 +25,11 @@ import (
 // NewStandbyCommand returns the command standby.
 func NewStandbyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "standby", Short: "Manage a second site, and fail over to it",
-		Long: "Manage a second site that can take over the cluster. The second site has its own inventory file, which refers to the first " +
-			"site's file: `standby: {primary: muster.yaml}`. Its hosts fetch the cluster's backups, and store the cluster's programs " +
+		Use: "standby", Short: "Manage a standby site, and fail over to it",
+		Long: "Manage a standby site that can take over the cluster. The standby site has its own inventory file, which refers to the first " +
+			"site's file: `standby: {primary: muster.yaml}`. Its hosts fetch the cluster's backups, and store the cluster's binaries " +
 			"and images. Kubernetes does not run there until a `failover` or `switchover`.\n\n" +
-			"`muster help second-site` describes every step, including how to return to the first site.",
+			"`muster help standby-site` describes every step, including how to return to the primary site.",
 		SuggestFor: []string{"dr", "replica", "site"},
 	}
 	console.AddGroup(cmd, console.Changing, newStandbySetupCommand(), newFailoverCommand(), newSwitchoverCommand())
@@ -42,13 +42,13 @@ type standbySetupOptions struct{ session.Flags }
 func newStandbySetupCommand() *cobra.Command {
 	var o standbySetupOptions
 	cmd := &cobra.Command{
-		Use: "setup", Short: "Prepare the hosts of the second site", Args: cobra.NoArgs,
+		Use: "setup", Short: "Prepare the hosts of the standby site", Args: cobra.NoArgs,
 		Example: "muster standby setup -f second.yaml",
-		Long: "Prepare the hosts of the second site. muster checks the hosts as `muster init` does, uploads the programs and images, and " +
+		Long: "Prepare the hosts of the standby site. muster checks the hosts as `muster init` does, uploads the binaries and images, and " +
 			"configures the standby control planes to fetch the cluster's backups every 15 minutes. It authorizes their SSH keys on the " +
-			"first site's control planes, where these keys can only read the encrypted backups.\n\n" +
+			"primary site's control planes, where these keys can only read the encrypted backups.\n\n" +
 			"Run the command again when either site gets a new control plane. After an upgrade, set the new " +
-			"version in the second site's inventory file, then run the command again.",
+			"version in the standby site's inventory file, then run the command again.",
 		RunE: o.RunE(session.Changes, o.run),
 	}
 	o.Add(cmd)
@@ -68,11 +68,11 @@ type standbyStatusOptions struct{ session.Flags }
 func newStandbyStatusCommand() *cobra.Command {
 	var o standbyStatusOptions
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show how old the newest backup at the second site is", Args: cobra.NoArgs,
+		Use: "status", Short: "Show how old the newest backup at the standby site is", Args: cobra.NoArgs,
 		Example: "muster standby status -f second.yaml",
 		Long: "Show the state of each standby control plane: its newest backup, the time of its last test restore, its free " +
-			"disk space, and whether it has the programs and images of the current bundle.\n\n" +
-			"The exit code is 0 if the second site is ready to take over, and 1 otherwise.",
+			"disk space, and whether it has the binaries and images of the current bundle.\n\n" +
+			"The exit code is 0 if the standby site is ready to take over, and 1 otherwise.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
 	o.Add(cmd)
@@ -113,7 +113,7 @@ func printStandby(ctx context.Context, c *session.Session, output console.Format
 		err = printStandbyText(c.Out, st, time.Now())
 	}
 	if err == nil && !st.Ready {
-		return fmt.Errorf("the second site of cluster %s is not ready", c.Inventory.Cluster)
+		return fmt.Errorf("the standby site of cluster %s is not ready", c.Inventory.Cluster)
 	}
 	return err
 }
@@ -148,9 +148,9 @@ func judgeStandby(inv inventory.Inventory, file string, hosts []backups.Copies, 
 }
 
 func printStandbyText(out io.Writer, st standbyStatus, now time.Time) error {
-	first := "The second site has no backup of cluster " + st.Cluster + "."
+	first := "The standby site has no backup of cluster " + st.Cluster + "."
 	if st.Created != nil {
-		first = fmt.Sprintf("The second site has cluster %s as of %s, %s ago.", st.Cluster, st.Created.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(now.Sub(*st.Created)))
+		first = fmt.Sprintf("The standby site has cluster %s as of %s, %s ago.", st.Cluster, st.Created.Local().Format("2006-01-02 15:04"), prose.AgoWithMinutes(now.Sub(*st.Created)))
 	}
 	if _, err := fmt.Fprint(out, prose.Wrap("", first), "\n"); err != nil {
 		return err
@@ -175,7 +175,7 @@ func printStandbyText(out io.Writer, st standbyStatus, now time.Time) error {
 	t.Render()
 	below := "\n"
 	if st.Staged {
-		below += "All programs and images are there.\n"
+		below += "All binaries and images are there.\n"
 	}
 	for _, problem := range st.Problems {
 		below += prose.Wrap("", problem)
@@ -192,7 +192,7 @@ type standbyTestOptions struct {
 func newStandbyTestCommand() *cobra.Command {
 	var o standbyTestOptions
 	cmd := &cobra.Command{
-		Use: "test", Short: "Test a restore of the newest backup at the second site", Args: cobra.NoArgs,
+		Use: "test", Short: "Test a restore of the newest backup at the standby site", Args: cobra.NoArgs,
 		Example: "muster standby test -f second.yaml",
 		Long: "Test the newest backup on each standby control plane. The host decrypts the backup, restores the database into a " +
 			"temporary directory, starts etcd on it without a network, and verifies all keys and values.\n\n" +

@@ -30,7 +30,7 @@ func NewBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle",
 		Short: "Build, list and verify what gets installed",
-		Long: "Build and inspect bundles. A bundle is a directory or a single file with all programs and container " +
+		Long: "Build and inspect bundles. A bundle is a directory or a single file with all binaries and container " +
 			"images that muster installs, each with its version, licence, origin and digest.\n\n" +
 			"By default muster uses the bundle in $MUSTER_BUNDLE. If that variable is not set, muster looks for " +
 			bundle.PackedName("VERSION", "amd64") + " next to its own executable and in the working directory, and then for " +
@@ -173,7 +173,7 @@ func (o *bundleVerifyOptions) run(ctx context.Context, s console.Streams, _ []st
 		fmt.Fprintln(s.Out, f)
 	}
 	if len(faults) > 0 {
-		return fmt.Errorf("verify bundle %s: %d faults; %s", b.Dir(), len(faults), repairHint(b))
+		return fmt.Errorf("verify bundle %s: %d errors; %s", b.Dir(), len(faults), repairHint(b))
 	}
 	return s.Resultf("bundle %s in %s: %d artifacts are whole", b.Version(), b.Dir(), len(b.Artifacts()))
 }

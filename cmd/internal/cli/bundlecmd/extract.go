@@ -39,11 +39,11 @@ func newBundleExtractCommand(choice *bundleChoice) *cobra.Command {
 	o := bundleExtractOptions{choice: choice}
 	cmd := &cobra.Command{
 		Use:   "extract ARTIFACT...",
-		Short: "Extract programs such as kubectl and helm from a bundle",
+		Short: "Extract binaries such as kubectl and helm from a bundle",
 		Long: "Extract the files of each named artifact into a directory, and verify them.\n\n" +
 			"kubectl, helm and k9s are extracted for this computer, which must run Linux. crictl is extracted for the hosts. If " +
 			"the bundle has both architectures, crictl is for amd64 and crictl-arm64 is for arm64.\n\n" +
-			"A release bundle contains all four programs. To add helm, k9s and crictl to your own bundle, run `muster bundle build --group client`.",
+			"A release bundle contains all four binaries. To add helm, k9s and crictl to your own bundle, run `muster bundle build --group client`.",
 		Example: "muster bundle extract kubectl helm k9s --to ~/.local/bin\n" +
 			"muster bundle extract crictl && scp crictl HOST:",
 		Args: cobra.MinimumNArgs(1),

@@ -34,7 +34,7 @@ func newBundlePatchCommand(choice *bundleChoice) *cobra.Command {
 		Use:   "patch PROJECT=VERSION...",
 		Short: "Add a patch release of Kubernetes, containerd or runc",
 		Long: "Create a bundle with a patch release of Kubernetes, containerd or runc. muster downloads the upstream release files " +
-			"and verifies their SHA256 checksums. All other programs are taken from the current bundle.\n\n" +
+			"and verifies their SHA256 checksums. All other binaries are taken from the current bundle.\n\n" +
 			"The command does not need Go, and changes no host. To download from a mirror, set $MUSTER_MIRROR to a directory or URL.",
 		Example: "muster bundle patch kubernetes=1.37.4 && muster upgrade 1.37.4\nmuster bundle patch containerd=2.4.4 runc=1.6.2 && muster apply",
 		Args:    cobra.MinimumNArgs(1),

@@ -21,7 +21,7 @@ func newBundleSBOMCommand(choice *bundleChoice) *cobra.Command {
 		Use:     "sbom [PROGRAM...]",
 		Short:   "Print a software bill of materials, for scanners",
 		Example: "muster bundle sbom > sbom.json",
-		Long: "Print a software bill of materials as CycloneDX JSON. It lists every program and image in the bundle with its licence, origin, " +
+		Long: "Print a software bill of materials as CycloneDX JSON. It lists every binary and image in the bundle with its licence, origin, " +
 			"checksum and linked Go modules. To include muster's own executables, pass their paths as arguments.",
 		Args: cobra.ArbitraryArgs,
 		RunE: console.RunE(o.run),

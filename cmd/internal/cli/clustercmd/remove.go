@@ -99,7 +99,7 @@ func explainKnownKeys(c *session.Session, rotating bool) {
 		"  muster secrets rotate\n"+
 		"  muster certs rotate-ca --service-accounts\n"+
 		"  muster kubeconfig                            # and those of other people\n"+
-		"and an hour later, because all hosts trust the former CAs until then:\n"+
+		"and an hour later, because all hosts trust the previous CAs until then:\n"+
 		"  muster certs rotate-ca --until drop\n")
 }
 

@@ -32,9 +32,9 @@ func newFleetVulnerabilitiesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "vulnerabilities [PATH...]", Short: "Show which clusters have known vulnerabilities",
 		Example: "muster fleet vulnerabilities clusters/",
-		Long: "Show how many known vulnerabilities the installed programs of each cluster have, and how many of them `muster apply` " +
+		Long: "Show how many known vulnerabilities the installed binaries of each cluster have, and how many of them `muster apply` " +
 			"would fix with the current bundle. `muster vulnerabilities` shows the details for one cluster.\n\n" +
-			"The exit code is 0 if every host reported its programs and no vulnerability was found.",
+			"The exit code is 0 if every host reported its binaries and no vulnerability was found.",
 		RunE: console.RunE(o.run),
 	}
 	o.add(cmd)

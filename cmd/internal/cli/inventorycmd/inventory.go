@@ -139,7 +139,7 @@ func reportInventory(out io.Writer, output console.Format, path string, inv inve
 	if err != nil {
 		return nil
 	}
-	return console.Streams{Out: out}.Resultf("%s: no faults; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)", path, inv.Cluster, inv.Kubernetes,
+	return console.Streams{Out: out}.Resultf("%s: no errors; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)", path, inv.Cluster, inv.Kubernetes,
 		len(inv.Hosts), len(inv.WithRole(inventory.ControlPlane)), len(inv.WithRole(inventory.Etcd)), len(inv.WithRole(inventory.Worker)))
 
 }

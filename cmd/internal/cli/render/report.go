@@ -5,6 +5,7 @@ package render
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -18,20 +19,24 @@ import (
 	"github.com/muster-project/muster/plan/history"
 )
 
-// Report says what a run came to.
+// Report prints the result of a run.
 func Report(s console.Streams, r plan.Report, sent cluster.Transfers) error {
 	if r.Changed == 0 {
 		return s.Resultf("Everything was as the inventory says: %d steps checked, nothing written, in %.1fs.", r.Unchanged, r.Took.Seconds())
 	}
-	t := console.NewTable(s.Err)
+	_, err := fmt.Fprintf(s.Out, "%s changed, %d unchanged; %s sent; %.1fs in all.\n%s",
+		prose.Plural(r.Changed, "step"), r.Unchanged, prose.Bytes(sent.Sent), r.Took.Seconds(), sharedText(sent))
+	return err
+}
+
+// Phases prints when each phase of a run began and ended.
+func Phases(w io.Writer, r plan.Report) {
+	t := console.NewTable(w)
 	t.AppendHeader(table.Row{"PHASE", "FROM", "TO"})
 	for _, p := range r.Phases() {
 		t.AppendRow(table.Row{p.Phase, fmt.Sprintf("%.1fs", p.Begin.Seconds()), fmt.Sprintf("%.1fs", p.End.Seconds())})
 	}
 	t.Render()
-	_, err := fmt.Fprintf(s.Out, "%s changed, %d unchanged; %s sent; %.1fs in all.\n%s",
-		prose.Plural(r.Changed, "step"), r.Unchanged, prose.Bytes(sent.Sent), r.Took.Seconds(), sharedText(sent))
-	return err
 }
 
 // sharedText returns a line on the transfers between hosts, if there were any.

@@ -50,6 +50,9 @@ func TestPrintReport(t *testing.T) {
 		if err := Report(console.Streams{Out: &out, Err: &errOut}, r, cluster.Transfers{Sent: 12_345_678, Node: 2_000_000, Shared: 45_000_000, Faults: []string{"w-1 did not get runc from w-2"}}); err != nil {
 			t.Fatal(err)
 		}
+		if r.Changed > 0 {
+			Phases(&errOut, r)
+		}
 		golden.Equal(t, name+".golden", []byte("stdout:\n"+out.String()+"stderr:\n"+errOut.String()))
 	}
 }

@@ -30,7 +30,8 @@ import (
 type Session struct {
 	*cluster.Cluster
 	*progress.Reporter
-	flags *Flags
+	flags   *Flags
+	verbose bool
 }
 
 // Access is how a command uses a cluster.
@@ -93,7 +94,7 @@ func (f *Flags) With(ctx context.Context, s console.Streams, a Access, run func(
 	if err != nil {
 		return err
 	}
-	c := &Session{Reporter: progress.NewReporter(ctx, s, f.Output), flags: f}
+	c := &Session{Reporter: progress.NewReporter(ctx, s, f.Output), flags: f, verbose: invocationOf(ctx).verbose}
 	o.DryRun, o.Confirm, o.Events = o.DryRun || f.DryRun, c.confirm, c.Event
 	if c.Cluster, err = cluster.Open(f.File, o); err != nil {
 		return err
@@ -146,6 +147,8 @@ func (c *Session) Report(r cluster.Result, err error) error {
 		return err
 	case c.flags.Output.Structured():
 		return errors.Join(console.Encode(c.Out, c.flags.Output, render.NewRunJSON(r.Report, r.Transfers, r.Before)), err)
+	case c.verbose:
+		render.Phases(c.Streams.Err, r.Report)
 	}
 	return errors.Join(render.Report(c.Streams, r.Report, r.Transfers), err)
 }

@@ -35,7 +35,7 @@ type sudoSource struct {
 
 // AddConnection adds the flags of all commands that connect to hosts.
 func AddConnection(cmd *cobra.Command) {
-	cmd.Flags().BoolP("verbose", "v", false, "log each connection, program and step")
+	cmd.Flags().BoolP("verbose", "v", false, "log each connection, command and step, and the times of the phases")
 	cmd.Flags().Var(&SudoPassword, "sudo-password-file", "`file` with the password for sudo; default: $"+sudoVariable+", or a prompt if a host needs one")
 }
 

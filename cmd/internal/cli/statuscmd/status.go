@@ -41,8 +41,8 @@ func NewStatusCommand() *cobra.Command {
 			"reads the pod's log. The pod connects to pods on other nodes, the API, DNS and a new Service.\n\n" +
 			"One line counts your workloads that are not available, and names the first ones. That is a warning, unless the cluster is the cause. " +
 			"The command ends within 30 seconds if something hangs; slow hosts and large clusters get more time.\n\n" +
-			"In the table of hosts, PODS shows whether the test pod started. PEERS counts the other nodes whose pods it reached, " +
-			"and API and DNS show whether it reached those. SERVICES refers to the host's systemd units.\n\n" +
+			"In the table of hosts, TEST POD shows whether a new pod started. PEERS counts the other nodes whose pods it reached, " +
+			"and API and DNS show whether it reached those. UNITS are the host's systemd services.\n\n" +
 			"Each root cause is printed once, with its symptoms below it. The exit code is 0 if everything is " +
 			"healthy, and 1 otherwise. `muster help troubleshooting` explains the findings.",
 		SuggestFor: []string{"get", "health"},
@@ -96,7 +96,7 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		return err
 	}
 	t := console.NewTable(out)
-	t.AppendHeader(table.Row{"HOST", "NODE", "VERSION", "PODS", "PEERS", "API", "DNS", "SERVICES"})
+	t.AppendHeader(table.Row{"HOST", "NODE", "VERSION", "TEST POD", "PEERS", "API", "DNS", "UNITS"})
 	for _, h := range st.Hosts {
 		services := "all running"
 		switch {
@@ -127,7 +127,7 @@ func deletedVolumes(st cluster.Status) string {
 	for _, v := range st.DeletedVolumes {
 		claims = append(claims, fmt.Sprintf("%s on %s until %s", v.FormerClaim, v.Node, v.KeptUntil.UTC().Format(time.DateOnly)))
 	}
-	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help addons-guide deleted-volumes`.", prose.Plural(len(claims), "deleted claim"), prose.ShortList(claims))
+	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help volumes deleted-volumes`.", prose.Plural(len(claims), "deleted claim"), prose.ShortList(claims))
 	return "\n" + prose.Wrap("", text)
 }
 
@@ -137,8 +137,8 @@ func podCells(p *cluster.Pod) table.Row {
 	case p == nil:
 		return table.Row{"-", "-", "-", "-"}
 	case !p.Starts:
-		return table.Row{"NONE START", "-", "-", "-"}
+		return table.Row{"FAILED", "-", "-", "-"}
 	}
 	yes := map[bool]string{true: "yes", false: "NO"}
-	return table.Row{"start", fmt.Sprintf("%d of %d", p.Nodes, p.Of), yes[p.API], yes[p.DNS]}
+	return table.Row{"ok", fmt.Sprintf("%d of %d", p.Nodes, p.Of), yes[p.API], yes[p.DNS]}
 }

@@ -29,9 +29,9 @@ type vulnerabilitiesOptions struct {
 func NewVulnerabilitiesCommand() *cobra.Command {
 	var o vulnerabilitiesOptions
 	cmd := &cobra.Command{
-		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed programs",
+		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed binaries",
 		Example: "muster vulnerabilities",
-		Long: "List the known vulnerabilities in the programs installed on the hosts and in their Go modules, each with the fixed version and a remedy. The data comes " +
+		Long: "List the known vulnerabilities in the binaries installed on the hosts and in their Go modules, each with the fixed version and a remedy. The data comes " +
 			"from the Go vulnerability database. A module's vulnerability is listed even if the program never calls the affected function.\n\n" +
 			"The exit code is 1 if any vulnerability is found, and 0 otherwise. See `muster help versions` for details.",
 		RunE: o.RunE(session.Reads, o.run),
@@ -64,10 +64,10 @@ func AddDatabase(cmd *cobra.Command, database *string) {
 // known.
 func Vulnerable(v inspect.Vulnerabilities) error {
 	if len(v.Found) > 0 {
-		return fmt.Errorf("the programs of cluster %s have %s", v.Cluster, vulnerabilityCount(v))
+		return fmt.Errorf("the binaries of cluster %s have %s", v.Cluster, vulnerabilityCount(v))
 	}
 	if len(v.Unknown) > 0 {
-		return fmt.Errorf("the programs of %s are not known", prose.Plural(len(v.Unknown), "host"))
+		return fmt.Errorf("the binaries of %s are not known", prose.Plural(len(v.Unknown), "host"))
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func vulnerabilityCount(v inspect.Vulnerabilities) string {
 func printVulnerabilities(out io.Writer, v inspect.Vulnerabilities) error {
 	var text strings.Builder
 	if len(v.Found) == 0 && len(v.Unknown) == 0 {
-		text.WriteString("No program has a known vulnerability.\n")
+		text.WriteString("No binary has a known vulnerability.\n")
 	}
 	for _, found := range v.Found {
 		fixed := "no version fixes it"
@@ -123,10 +123,10 @@ func vulnerabilityRemedy(v inspect.Vulnerability) string {
 	case in(inspect.BundleVulnerable):
 		steps = append(steps, fmt.Sprintf("the bundle has it too: get one with %s %s, by `muster bundle patch` or a newer muster, and then run `muster apply`", v.Module, v.Fixed))
 	case in(inspect.BundleFixed):
-		steps = append(steps, "`muster apply` installs the bundle's programs, which do not have it")
+		steps = append(steps, "`muster apply` installs the bundle's binaries, which do not have it")
 	}
 	if in(inspect.BundleWithout) {
-		steps = append(steps, "update programs that are not in the bundle with the tool that installed them")
+		steps = append(steps, "update binaries that are not in the bundle with the tool that installed them")
 	}
 	return strings.Join(steps, "; ")
 }

@@ -166,7 +166,7 @@ func TestRenewedCertificate(t *testing.T) {
 	before := presented()
 	a.server(t)
 	if presented() == before {
-		t.Error("the registry presents its former certificate")
+		t.Error("the registry presents its previous certificate")
 	}
 }
 

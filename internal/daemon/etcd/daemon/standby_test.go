@@ -73,7 +73,7 @@ func TestBackupsReachTheSecondSite(t *testing.T) {
 	source := backup.SFTP{Address: net.JoinHostPort("127.0.0.1", strconv.Itoa(account.Port)), User: account.User, Directory: "/", HostKeys: []string{account.HostKey}}
 	config, dir := standbyConfig(t, source)
 	key := runIn("standby", "key", "--config", config)
-	if got := runIn("standby", "fetch", "--config", config); got.code != exitError || !strings.Contains(got.err, "no control plane of the first site answers") {
+	if got := runIn("standby", "fetch", "--config", config); got.code != exitError || !strings.Contains(got.err, "no control plane of the primary site answers") {
 		t.Errorf("before the key is known: %+v", got)
 	}
 	program, err := os.Executable()

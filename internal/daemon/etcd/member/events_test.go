@@ -105,7 +105,7 @@ func TestEventsMoveToTheNextServerAndBack(t *testing.T) {
 	all[1].has("first", 0)
 	for answer := range watch {
 		if err := answer.Err(); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
-			t.Errorf("a watch of the former server ends with %v, after which clients do not list again", err)
+			t.Errorf("a watch of the previous server ends with %v, after which clients do not list again", err)
 		}
 	}
 	all[1].has("compact_rev_key", 1) // without which API servers panic

@@ -172,7 +172,7 @@ func TestFormerVersionOfTheOnlyMember(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, formerProgram, "serve", "--config", all[0].file).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("is not supported")) {
-		t.Errorf("the former program on newer data: %v\n%s", err, out)
+		t.Errorf("the previous program on newer data: %v\n%s", err, out)
 	}
 	all[0].serve(currentProgram)
 	all[0].succeeds(currentProgram, "health")
@@ -196,13 +196,13 @@ func TestFormerProgramIsRecognised(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := b.Etcd(); got != etcd.Unreported || err != nil {
-		t.Errorf("a bundle with the former program has etcd %q, %v", got, err)
+		t.Errorf("a bundle with the previous program has etcd %q, %v", got, err)
 	}
 
 	// muster recognises the former program by this answer (cluster.Etcd.installed).
 	var exit *exec.ExitError
 	if err := exec.Command(formerProgram, "version", "-o", "json").Run(); !errors.As(err, &exit) || exit.ExitCode() != 2 {
-		t.Errorf("version of the former program: %v", err)
+		t.Errorf("version of the previous program: %v", err)
 	}
 }
 

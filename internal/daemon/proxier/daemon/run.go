@@ -219,7 +219,7 @@ func (o options) parse(data []byte) (config, error) {
 	}
 	cfg.nodeAddrs = primary(cfg.nodeAddrs)
 	if o.localAPI > math.MaxUint16 {
-		return config{}, fmt.Errorf("--local-api-port: %d is no port", o.localAPI)
+		return config{}, fmt.Errorf("--local-api-port: invalid port %d", o.localAPI)
 	}
 	cfg.LocalAPIPort = uint16(o.localAPI)
 	return cfg, nil

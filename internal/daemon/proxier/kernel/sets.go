@@ -182,7 +182,7 @@ func decodePrefixes(s proxier.Set, in []nftables.SetElement) ([]proxier.Element,
 		}
 		p, ok := prefixBetween(begin, end)
 		if !ok {
-			return nil, fmt.Errorf("set %s has a range from %s that is no prefix", s, begin)
+			return nil, fmt.Errorf("set %s has a range from %s that is not a prefix", s, begin)
 		}
 		list = append(list, proxier.Element{Set: s, Prefix: p})
 	}

@@ -84,7 +84,7 @@ func podRows() []row {
 			"Deployment web, whose pods the Service selects, has no pods", "", "exceeded quota: small"},
 		{"pods-not-ready", "pods", state(`{"containerStatuses": [{"name": "web", "restartCount": 4, "state": {"waiting": {"reason": "CrashLoopBackOff"}},
 			"lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]}`),
-			"none of 2 pods is ready: web-1: container web has ended 4 times, the last time with exit code 137, OOMKilled", "", "web-2: container web has ended"},
+			"none of 2 pods is ready: web-1: container web restarted 4 times, and last exited with exit code 137, OOMKilled", "", "web-2: container web restarted"},
 		{"pods-not-ready", "pods", func(w *world) {
 			w.pods = w.pods[:1]
 			w.unready(`{"containerStatuses": [{"name": "web", "state": {"running": {}}}]}`)
