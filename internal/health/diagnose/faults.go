@@ -91,7 +91,7 @@ var faults = FaultTable{
 	{fault.NetworkChanged, "CNI", "pods lose their network, sometimes or permanently",
 		"another program is changing network settings that pods need: correct the error above; `journalctl -u muster-reconciler` shows what muster tried to repair"},
 	{fault.PodSandbox, "pod", "a node is Ready, but its new pods stay in ContainerCreating",
-		"correct containerd's error above; `journalctl -u containerd` shows the full log"},
+		"correct the error that `journalctl -u containerd` shows; if there is none, look in `dmesg` for a disk that hangs"},
 	{fault.NodePressure, "pod", "new pods stay Pending, or are evicted from a node",
 		"free the memory, disk space or process IDs that the node lacks; the node accepts pods again a few minutes later"},
 	{fault.NodeCordoned, "pod", "new pods stay Pending or go to other nodes",
