@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -31,11 +32,13 @@ func manualOf(root *cobra.Command) topics.Manual {
 
 func runHelp(help *cobra.Command, args []string) error {
 	manual := manualOf(help.Root())
-	c, _, err := help.Root().Find(args)
+	c, rest, err := help.Root().Find(args)
 	if err != nil || len(args) > 0 && !c.HasParent() {
 		text, err := manual.Text(args[0], strings.Join(args[1:], " "))
 		if err == nil {
 			_, err = io.WriteString(help.OutOrStdout(), text)
+		} else if matches := manual.Matches(strings.Join(args, " ")); matches != "" {
+			err = fmt.Errorf("%w\n%s", err, strings.TrimSpace(matches))
 		}
 		return err
 	}
@@ -44,6 +47,9 @@ func runHelp(help *cobra.Command, args []string) error {
 	err = c.Help()
 	if guide := c.Name() + "-guide"; c.Parent() == c.Root() && manual.Has(guide) {
 		c.Printf("\nThe manual has more: `muster help %s`.\n", guide)
+	}
+	if len(rest) > 0 { // words after the name of a command
+		c.Print("\n", manual.Matches(strings.Join(args, " ")))
 	}
 	return err
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topics prints pages of the manual for a terminal.
+// Package topics searches the manual, and prints its pages for a terminal.
 package topics
 
 import (
@@ -71,7 +71,7 @@ func (m Manual) Text(topic, section string) (string, error) {
 		place = m.heading(anchor(words))
 	}
 	if place == "" {
-		return "", m.unknown(topic, words)
+		return "", m.unknown(topic)
 	}
 	file, section, _ := strings.Cut(place, "#")
 	return m.render(file, section)
@@ -87,20 +87,10 @@ func (m Manual) heading(name string) string {
 	return ""
 }
 
-// unknown returns an error that names the topics that mention the words most often, or else a similar topic.
-func (m Manual) unknown(topic, words string) error {
-	mentions := map[string]int{}
-	for file, name := range m {
-		source, _ := docs.Pages.ReadFile(file) // New has found it
-		if n := strings.Count(anchor(string(source)), anchor(words)); n > 0 && anchor(words) != "" && name != Index {
-			mentions[name] = n
-		}
-	}
-	names := slices.SortedFunc(maps.Keys(mentions), func(a, b string) int { return cmp.Or(mentions[b]-mentions[a], strings.Compare(a, b)) })
+// unknown returns an error that names a similar topic, unless the manual has the word.
+func (m Manual) unknown(topic string) error {
 	hint := ""
-	if len(names) > 0 {
-		hint = "it is mentioned in " + strings.Join(names[:min(len(names), 3)], ", ") + "; "
-	} else if near := nearest.One(topic, slices.Concat(m.Names(), slices.Sorted(maps.Keys(synonyms())))); near != "" {
+	if near := nearest.One(topic, slices.Concat(m.Names(), slices.Sorted(maps.Keys(synonyms())))); near != "" && len(search(m.sections(), topic)) == 0 {
 		hint = "did you mean " + near + "? "
 	}
 	return fmt.Errorf("unknown command or topic %q: %s`muster help %s` lists the topics", topic, hint, Index)
