@@ -43,9 +43,9 @@ type Faults []Fault
 // Error lists each fault on a line of its own.
 func (fs Faults) Error() string {
 	lines := make([]string, 0, len(fs)+1)
-	noun := "faults"
+	noun := "errors"
 	if len(fs) == 1 {
-		noun = "fault"
+		noun = "error"
 	}
 	lines = append(lines, fmt.Sprintf("inventory: %d %s", len(fs), noun))
 	for _, f := range fs {

@@ -24,7 +24,7 @@ func harmlessChanges() []string {
 		"serializeImagePulls: false", "kubeReserved: {memory: 420Mi}", "kubeReserved: {cpu: 100m}", "systemReserved: {memory: 32Mi}", "evictionHard: {memory.available: 120Mi}",
 		"eventRecordQPS: 20", "registryPullQPS: 10", "cpuCFSQuota: false", "runtimeRequestTimeout: 5m", "imageMinimumGCAge: 5m", "allowedUnsafeSysctls: [net.core.somaxconn]",
 		"kubeAPIQPS: 80", "evictionPressureTransitionPeriod: 1m", "maxOpenFiles: 500000", "volumeStatsAggPeriod: 2m")
-	add("arguments: {kube-apiserver: {%s}}", "event-ttl: 2h", "max-requests-inflight: 500", "min-request-timeout: 1200", "default-not-ready-toleration-seconds: 200")
+	add("arguments: {kube-apiserver: {%s}}", "event-ttl: 2h", "max-requests-inflight: 500", "min-request-timeout: 1200", "delete-collection-workers: 2")
 	add("arguments: {kube-controller-manager: {%s}}", "terminated-pod-gc-threshold: 100", "concurrent-deployment-syncs: 8", "horizontal-pod-autoscaler-sync-period: 30s")
 	add("scheduler: {%s}", "percentageOfNodesToScore: 60", "podMaxBackoffSeconds: 20")
 	add("sysctl: {%s}", "vm.max_map_count: 262144", "fs.inotify.max_user_watches: 600000", "net.core.somaxconn: 8192", "vm.swappiness: 10", "net.ipv4.tcp_keepalive_time: 600")

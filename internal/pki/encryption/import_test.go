@@ -44,7 +44,7 @@ func TestImportRefuses(t *testing.T) {
 		"other resources":            configuration("secrets, configmaps", "{identity: {}}"),
 		"another provider":           configuration("secrets", "{kms: {name: vault}}, {identity: {}}"),
 		"no keys":                    configuration("secrets", ""),
-		"no EncryptionConfiguration": []byte("{" + secret),
+		"not an EncryptionConfiguration": []byte("{" + secret),
 	} {
 		if _, err := encryption.Import(file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
 			t.Errorf("got %v, want %q", err, want)

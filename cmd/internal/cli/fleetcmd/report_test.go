@@ -112,7 +112,7 @@ func TestFleetErrors(t *testing.T) {
 	broken.Err = inventory.Faults{{Problem: "no hosts"}}
 	all = append(all, fleet.Answer[statuscmd.CheckJSON]{Cluster: broken, Err: broken.Err})
 	err := fleetErrors(all, "not fit")
-	want := "a, b, d: no bundle of Kubernetes 1.37.3\nd: w-1: etcd: no room\ninventory: 1 fault\n  no hosts\nnot fit: 1 of 6 clusters"
+	want := "a, b, d: no bundle of Kubernetes 1.37.3\nd: w-1: etcd: no room\ninventory: 1 error\n  no hosts\nnot fit: 1 of 6 clusters"
 	if err == nil || err.Error() != want || exit.Code(err) != exit.Preflight {
 		t.Errorf("got exit code %d and\n%v\nwant\n%s", exit.Code(err), err, want)
 	}
