@@ -76,7 +76,7 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 }
 
 // chooseWriter takes a control plane whose API server answers, and prefers one that is being tested. With an alarm etcd refuses all writes.
-// Without etcd, or with a full disk, an API server may still answer reads while each write runs into a timeout.
+// On a full disk etcd exits at its next commit. Without etcd, an API server answers from its cache while each write times out.
 func (l *look) chooseWriter() {
 	alarmed := l.status.Etcd != nil && slices.ContainsFunc(l.status.Etcd.Members, func(m etcd.Member) bool { return len(m.Alarms) > 0 })
 	if l.noAPI != nil || alarmed || l.writer != "" || !l.runsAnywhere(inventory.Etcd, templates.EtcdService) {
