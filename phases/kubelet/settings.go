@@ -38,19 +38,19 @@ func Allocatable(c phases.Cluster, h inventory.Host, capacity workload.Resources
 }
 
 // reserved returns what pods cannot use of a host. A kubelet that starts ends the pods that no longer fit, so the
-// reservation for a control plane never grows on a worker that has run.
+// reservation of a control plane that has run grows only with the cluster, and only if the host is not a worker.
 func reserved(c phases.Cluster, h inventory.Host) templates.Reserved {
 	f := c.Facts[h.Name]
 	usual := templates.ReservedOf(f.CPUs, f.MemoryMiB)
-	switch {
-	case !h.Has(inventory.ControlPlane):
+	if !h.Has(inventory.ControlPlane) {
 		return usual
-	case !h.Has(inventory.Worker):
-		return usual.AtLeast(c.Size().ControlPlaneMiB, f.MemoryMiB)
 	}
 	wanted := max(c.Size().ControlPlaneMiB, templates.SmallControlPlaneMiB)
 	if f.KubeletRuns || f.Kubeadm != nil || c.Installed(h, templates.KubeletService) {
 		wanted = min(wanted, f.ReservedMiB)
+	}
+	if !h.Has(inventory.Worker) {
+		wanted = max(wanted, c.Size().ControlPlaneMiB)
 	}
 	return usual.AtLeast(wanted, f.MemoryMiB)
 }
