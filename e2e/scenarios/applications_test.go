@@ -204,13 +204,17 @@ func TestPowerCutWithWebhook(t *testing.T) {
 	names := []string{"cp-1", "cp-2", "cp-3"}
 	onEach(t, names, u.lab.Kill)
 	onEach(t, names, u.lab.Start)
-	eventually(t, 4*time.Minute, "the site works, or status names the webhook", func() error {
-		r := u.run(t, "muster", "", "status")
-		if t.Log(r); r.code != 0 && !strings.Contains(r.stdout, "leases.example.org") {
-			return errors.New("it is not healthy")
+	eventually(t, 4*time.Minute, "status names the webhook", func() error {
+		if r := u.run(t, "muster", "", "status"); !strings.Contains(r.stdout, "no Lease can be renewed") || !strings.Contains(r.stdout, "leases.example.org") {
+			return errors.New(r.String())
 		}
 		return nil
 	})
-	time.Sleep(2 * time.Minute)
-	t.Log(u.run(t, "muster", "", "status"), u.run(t, "kubectl", "", "get", "pods,endpointslices,leases", "-A", "-o", "wide"))
+	u.kubectl(t, "delete", "mutatingwebhookconfiguration", "leases")
+	eventually(t, 4*time.Minute, "the remedy heals the site", func() error {
+		if r := u.run(t, "muster", "", "status"); r.code != 0 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
 }

@@ -126,6 +126,8 @@ func (p placed) reaches(f placed, noAPI bool) bool {
 		return f.Fault != fault.HostUnreachable
 	case p.Fault == f.Fault && p.Subject == f.Subject:
 		return false
+	case p.Subject == diagnose.SubjectLeases && f.Fault == fault.HeartbeatLost:
+		return true
 	case server && (noAPI || p.Subject == Objects || p.Fault == fault.LastRun || p.Fault == fault.KeysLost || f.Fault == fault.Renewal):
 		return f.Fault != fault.UnitDown || noAPI
 	}

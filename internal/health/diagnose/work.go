@@ -22,6 +22,18 @@ func NotCreated(kind string, err error) *Finding {
 	return found(code, "no "+kind+" can be created", err.Error())
 }
 
+// SubjectLeases is that of LeasesBlocked.
+const SubjectLeases = "Leases"
+
+// LeasesBlocked is the finding that a webhook which does not answer keeps Leases from being renewed. Without its Lease the
+// controller manager does not update the endpoints of the webhook's Service, so that does not end by itself.
+func LeasesBlocked(err error) *Finding {
+	f := About(SubjectLeases, fault.WebhookDown, "no Lease can be renewed, so the controllers, the scheduler and the heartbeats have stopped", err.Error())
+	f.Remedy = "save and delete the configuration of that webhook: `kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations` lists them. " +
+		"When its pods run again, create it without Leases in its rules"
+	return f
+}
+
 // Idle is the finding that the controller manager or the scheduler does not act.
 func Idle(program string, err error) *Finding {
 	f := found(fault.ProgramIdle, program+" does not act", err.Error())

@@ -50,6 +50,9 @@ const retryTime = 15 * time.Second
 func TryWork(ctx context.Context, h *host.Host, as kube.Credentials) []diagnose.Finding {
 	w := work{client{h, as}}
 	var all []diagnose.Finding
+	if err := w.renewLease(ctx); kube.IsWebhookDown(err) {
+		all = append(all, *diagnose.LeasesBlocked(err))
+	}
 	// A policy that denies this pod shows that admission works. Most webhooks exempt kube-system.
 	if err := w.create(ctx, kube.In(kube.Pods, "default")+"?dryRun=All", workPod, NewName()); kube.IsWebhookDown(err) {
 		all = append(all, *diagnose.NotCreated("pod", err))
@@ -83,6 +86,15 @@ type actor struct{ program, kind, collection, object string }
 
 func (w work) create(ctx context.Context, collection, object, name string) error {
 	return w.createFrom(ctx, collection, fmt.Appendf(nil, object, name))
+}
+
+// renewLease is a dry run of what the controller manager does to stay the leader.
+func (w work) renewLease(ctx context.Context) error {
+	_, err := w.host.API.Call(ctx, w.as, kube.Call{
+		Method: http.MethodPatch, Path: kube.Object(kube.Leases, kube.System, "kube-controller-manager") + "?dryRun=All",
+		ContentType: "application/merge-patch+json", Body: []byte("{}"),
+	})
+	return err
 }
 
 // denied reports whether an error is the decision of a webhook, an admission policy or a quota.

@@ -31,7 +31,7 @@ func (a workAPI) Call(_ context.Context, _ kube.Credentials, c kube.Call) ([]byt
 	switch {
 	case has("subjectaccessreviews"):
 		return fmt.Appendf(nil, `{"status": {"allowed": %t}}`, !has(a.refuses)), nil
-	case c.Method == http.MethodPost && has(a.refuses):
+	case (c.Method == http.MethodPost || c.Method == http.MethodPatch) && has(a.refuses):
 		return nil, &a.refusal
 	case c.Method == http.MethodPost && !has("dryRun"):
 		var object struct{ Metadata struct{ Name string } }
@@ -53,16 +53,17 @@ func TestTryWork(t *testing.T) {
 		api  workAPI
 		want []string
 	}{
-		"healthy":          {},
-		"policy for users": {workAPI{refuses: "default", refusal: kube.StatusError{Code: 403}}, nil},
-		"policy for all":   {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 400}}, []string{"work-untested"}},
-		"dead webhook":     {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
-		"no writes":        {workAPI{refuses: "kube-system", refusal: kube.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
-		"no admins":        {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
-		"full nodes":       {workAPI{unschedulable: "0/3 nodes are available: 3 Too many pods."}, nil},
-		"no node allowed":  {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle"}},
-		"no controllers":   {workAPI{idle: "replicasets"}, []string{"program-idle"}},
-		"no scheduler":     {workAPI{idle: "pods"}, []string{"program-idle"}},
+		"healthy":            {},
+		"policy for users":   {workAPI{refuses: "default", refusal: kube.StatusError{Code: 403}}, nil},
+		"policy for all":     {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 400}}, []string{"work-untested"}},
+		"dead webhook":       {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
+		"webhook for Leases": {workAPI{refuses: "leases", idle: "replicasets", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down", "program-idle"}},
+		"no writes":          {workAPI{refuses: "kube-system", refusal: kube.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
+		"no admins":          {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
+		"full nodes":         {workAPI{unschedulable: "0/3 nodes are available: 3 Too many pods."}, nil},
+		"no node allowed":    {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle"}},
+		"no controllers":     {workAPI{idle: "replicasets"}, []string{"program-idle"}},
+		"no scheduler":       {workAPI{idle: "pods"}, []string{"program-idle"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c.api.objects = map[string]bool{}
