@@ -37,7 +37,7 @@ func TestWorkloadNeedsALaterFile(t *testing.T) {
 	m.must(m.steps("manifests: [a.yaml]")[1].Do(t.Context(), m.Host))
 	m.kubectl("wait deployment/early --for=condition=ReplicaFailure")
 	m.fails("manifests: [a.yaml]", `serviceaccount "early" not found`)
-	m.fails("manifests: [a.yaml, b.yaml, c.yaml]", "0 available")
+	m.fails("manifests: [a.yaml, b.yaml, c.yaml]", "Deployment default/early (0 of 1)")
 	m.kubectl("get serviceaccount/early")
 	m.lacks("configmap/early")
 }
