@@ -167,7 +167,7 @@ func TestWorkloadsAreWaitedFor(t *testing.T) {
 	}
 }
 
-func TestAWaitInVainEndsEarly(t *testing.T) {
+func TestWaitForAStuckWorkloadEndsEarly(t *testing.T) {
 	const (
 		crashes     = "status: {containerStatuses: [{name: main, restartCount: 3, lastState: {terminated: {exitCode: 2}}}]}\nspec: {nodeName: w-1}"
 		pulls       = "status: {containerStatuses: [{name: main, state: {waiting: {reason: ContainerCreating}}}]}\nspec: {nodeName: w-1}"

@@ -146,7 +146,7 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 		return nil
 	}
 	remedy := "correct the chart or its values"
-	if !c.NoWait && (strings.Contains(err.Error(), "not ready") || errors.Is(err, errInVain)) {
+	if !c.NoWait && (strings.Contains(err.Error(), "not ready") || errors.Is(err, errStuck)) {
 		remedy += " (set `wait: false` for a chart whose pods wait for one of its hooks)"
 	}
 	return fmt.Errorf("%w; see `kubectl events -n %s`, %s, and run `muster apply`", err, c.Namespace, remedy)

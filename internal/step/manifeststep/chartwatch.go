@@ -16,9 +16,9 @@ import (
 	"github.com/muster-project/muster/internal/step"
 )
 
-var errInVain = errors.New("the release does not become ready")
+var errStuck = errors.New("the release does not become ready")
 
-// deployWatching is deploy, and reports what helm waits for. If that is in vain it ends helm, which leaves a revision for unblock.
+// deployWatching is deploy, and reports what helm waits for. If a workload is stuck it stops helm, which leaves a revision for unblock.
 func (c Chart) deployWatching(ctx context.Context, h *host.Host, last revision, report func(string)) error {
 	const interval = 3 * time.Second
 	watched, cancel := context.WithCancelCause(ctx)
@@ -31,7 +31,7 @@ func (c Chart) deployWatching(ctx context.Context, h *host.Host, last revision, 
 		pending, _ := c.pending(watched, h, last, begun) // helm reports an API server that fails
 		waitsFor, err := watching.look(watched, pending)
 		if err != nil {
-			cancel(fmt.Errorf("%w: %s", errInVain, c.redacted(err.Error())))
+			cancel(fmt.Errorf("%w: %s", errStuck, c.redacted(err.Error())))
 		}
 		if waitsFor = cmp.Or(c.redacted(waitsFor), reported); waitsFor != reported || time.Since(at) >= step.SignOfLife {
 			report(waitsFor)
@@ -42,7 +42,7 @@ func (c Chart) deployWatching(ctx context.Context, h *host.Host, last revision, 
 	cause := context.Cause(watched)
 	cancel(nil)
 	stop()
-	if err != nil && errors.Is(cause, errInVain) {
+	if err != nil && errors.Is(cause, errStuck) {
 		return cause
 	}
 	return err

@@ -22,7 +22,7 @@ const (
 	longPatience = 5 * time.Minute
 )
 
-// watch explains a wait for workloads, and ends one that is in vain.
+// watch explains a wait for workloads, and ends it early if one is stuck.
 type watch struct {
 	host  *host.Host
 	as    kube.Credentials
@@ -55,7 +55,7 @@ func (w *watch) look(ctx context.Context, pending []workload.Workload) (waitsFor
 			continue
 		}
 		since := cmp.Or(w.troubled[one.String()], time.Now())
-		if w.inVain(get, one, problem, time.Since(since)) {
+		if w.stuck(get, one, problem, time.Since(since)) {
 			return "", fmt.Errorf("%s; next: %s", describe(get, problem), problem.Remedy)
 		}
 		if len(troubled) == 0 {
@@ -66,8 +66,8 @@ func (w *watch) look(ctx context.Context, pending []workload.Workload) (waitsFor
 	return waitsFor, nil
 }
 
-// inVain reports whether a problem that has lasted for some time will stay.
-func (w *watch) inVain(get kube.Get, of workload.Workload, problem workload.Problem, lasted time.Duration) bool {
+// stuck reports whether a problem that has lasted for some time will stay.
+func (w *watch) stuck(get kube.Get, of workload.Workload, problem workload.Problem, lasted time.Duration) bool {
 	unscheduled := problem.Pod != nil && problem.Pod.Status.Conditions.Of("PodScheduled").Status == "False"
 	switch {
 	case lasted < patience, !problem.Final && (!unscheduled || w.grows):
