@@ -163,8 +163,8 @@ func (g *Gate) unproven() map[*progress]bool {
 	rejected := g.rejected()
 	for name, p := range g.hosts {
 		serves := g.has(name, inventory.ControlPlane) || g.has(name, inventory.Etcd)
-		shares := slices.ContainsFunc(rejected, func(other string) bool { return !p.lacks(g.hosts[other]) })
-		all[p] = p.passed && !serves && shares && !g.before[name].Passed(health.ProbeAdmission)
+		shares := func(other string) bool { return !p.lacks(g.hosts[other]) }
+		all[p] = p.passed && !serves && !g.before[name].Passed(health.ProbeAdmission) && slices.ContainsFunc(rejected, shares)
 	}
 	return all
 }
