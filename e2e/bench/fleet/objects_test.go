@@ -34,6 +34,8 @@ func installed(b *testing.B, hosts int) (options, *fakefleet.Fleet) {
 	f, stop, err := o.start(hosts)
 	must(b, err)
 	b.Cleanup(stop)
+	// A host that serves the bundle keeps 16 files open, and all hosts are in one process.
+	must(b, f.Describe(fakefleet.Shape{ControlPlanes: 3, Workers: hosts - 3, More: "shareBundle: never"}))
 	_, _, err = o.run(f, o.command(b.Context(), f, "init"))
 	must(b, err)
 	return o, f
