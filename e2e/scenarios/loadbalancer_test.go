@@ -121,7 +121,7 @@ func (u *user) routerLearns(t *testing.T, _ string) {
 		return err
 	})
 	u.edit(t, routed, direct)
-	u.muster(t, "apply")
+	u.muster(t, "apply", "--yes") // an earlier inventory
 	u.kubectl(t, "patch", "service", "balanced", "-p", `{"spec": {"ipFamilyPolicy": "RequireDualStack"}}`)
 	u.bothAnswer(t, time.Minute)
 }
