@@ -40,7 +40,7 @@ func TestEvents(t *testing.T) {
 		{"lost", u.eventsLost},
 		{"switched off", func(t *testing.T) {
 			u.edit(t, separateEvents, "\napi:\n")
-			t.Log(u.muster(t, "apply"))
+			t.Log(u.muster(t, "apply", "--yes")) // an earlier inventory
 			u.events(t, "cp-2", "shared")
 			if left := u.on(t, "cp-1", "find /etc/systemd/system /var/lib/muster-events -mindepth 1 -path '*muster-events*'"); left != "" {
 				t.Errorf("left on cp-1: %s", left)

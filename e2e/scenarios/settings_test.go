@@ -59,7 +59,7 @@ func (u *user) changedSettings(t *testing.T) {
 			if err := os.WriteFile(u.inventory, []byte(without), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			u.muster(t, "apply")
+			u.muster(t, "apply", "--yes") // an earlier inventory
 			u.hasEffects(t, before)
 			u.applyNothing(t, "cp-1")
 		}},
