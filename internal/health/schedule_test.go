@@ -11,6 +11,8 @@ import (
 
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
+	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 )
@@ -54,5 +56,35 @@ func TestLookEndsAtItsDeadline(t *testing.T) {
 				t.Errorf("after %s, want %s: %v, %v", took, want, st.Problems(), err)
 			}
 		})
+	}
+}
+
+// creating is a node whose test pod does not start in time.
+type creating struct {
+	Hosts
+	examiner
+	cpuPressure string
+}
+
+func (c creating) Run(_ context.Context, _ string, argv ...string) ([]byte, error) {
+	if argv[1] != nodePressure {
+		return nil, nil
+	}
+	return []byte("some avg10=" + c.cpuPressure), nil
+}
+
+func (creating) CreatePod(context.Context, string, kube.Credentials, string) (diagnose.Pod, error) {
+	return diagnose.Pod{Creating: true, Finding: diagnose.Start("the kubelet is still creating the test pod")}, nil
+}
+
+func TestTheDeadlineDoesNotFailABusyNode(t *testing.T) {
+	inv := inventory.Inventory{Hosts: []inventory.Host{{Name: "w-1", Roles: []inventory.Role{inventory.Worker}}}}
+	for cpuPressure, fails := range map[string]bool{"78.00": false, "3.00": true} {
+		l := newLook(inv, creating{cpuPressure: cpuPressure})
+		l.time, l.writer, l.examined[0].Probes["node"] = newSchedule(time.Now(), 1), "cp-1", nil
+		pod, err := l.startPod(t.Context(), 0, &l.status.Hosts[0])
+		if err != nil || (severityOf(*pod.Finding) == fault.Error) != fails {
+			t.Errorf("with a CPU pressure of %s: %+v, %v", cpuPressure, pod.Finding, err)
+		}
 	}
 }

@@ -222,8 +222,12 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	if err != nil {
 		pod.Finding = diagnose.NotTried(err.Error())
 	}
-	if pod.Creating && l.starves(ctx, st.Name) {
+	switch {
+	case !pod.Creating:
+	case l.starves(unlimited, st.Name, bestEffortPressure):
 		pod.Finding = diagnose.NotTried("other pods leave no CPU time for a pod without a CPU request")
+	case l.time != nil && l.starves(unlimited, st.Name, nodePressure): // the deadline has cut the start short
+		return diagnose.Pod{Finding: tooBusy()}, nil
 	}
 	if pod.Finding == nil || pod.Log != nil {
 		l.record(i, probeLog, pod.Log)
@@ -248,9 +252,21 @@ func (l *look) startPod(ctx context.Context, i int, st *Host) (diagnose.Pod, err
 	return pod, nil
 }
 
-// starves reports whether the pods without requests on a node mostly wait for the CPU. The test pod requests nothing, as it
-// could otherwise take the place of a pod that has just been scheduled.
-func (l *look) starves(ctx context.Context, node string) bool {
-	text, _ := l.hosts.Run(ctx, node, "cat", "/sys/fs/cgroup/kubepods.slice/kubepods-besteffort.slice/cpu.pressure") // without it the finding stands
+// The CPU pressure of a node, and that of its pods without requests. The test pod requests nothing, as it could otherwise
+// take the place of a pod that has just been scheduled.
+const (
+	nodePressure       = "/proc/pressure/cpu"
+	bestEffortPressure = "/sys/fs/cgroup/kubepods.slice/kubepods-besteffort.slice/cpu.pressure"
+)
+
+// starves reports whether the tasks of a file of CPU pressure mostly wait.
+func (l *look) starves(ctx context.Context, node, file string) bool {
+	text, _ := l.hosts.Run(ctx, node, "cat", file) // without it the finding stands
 	return pressure.Stalls{CPU: pressure.Percent(text)}.High()
+}
+
+func tooBusy() *diagnose.Finding {
+	f := diagnose.NotTried("the node's CPUs are so busy that the test pod is still being created")
+	f.Remedy = "run `muster status` again when the node has less load"
+	return f
 }
