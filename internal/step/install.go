@@ -189,9 +189,11 @@ func (i Image) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // Do imports the archive into containerd as a pinned image, and then records its checksum.
 func (i Image) Do(ctx context.Context, h *host.Host) error {
-	err := WithBlob(ctx, h, i.Blob, func(r io.Reader) error {
-		_, err := h.Exec.Run(ctx, r, Ctr, "-n", "k8s.io", "images", "import", "--local", "--digests=false", "--label", Pinned+"=pinned", "-")
-		return err
+	err := ImportImages(ctx, h, []string{i.Ref}, func() error {
+		return WithBlob(ctx, h, i.Blob, func(r io.Reader) error {
+			_, err := h.Exec.Run(ctx, r, Ctr, "-n", "k8s.io", "images", "import", "--local", "--digests=false", "--label", Pinned+"=pinned", "-")
+			return err
+		})
 	})
 	if err != nil {
 		// containerd stores each layer twice: compressed and unpacked.

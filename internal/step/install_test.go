@@ -270,3 +270,16 @@ func TestStagedBlobsAreUsed(t *testing.T) {
 		t.Errorf("a damaged blob: %v", err)
 	}
 }
+
+func TestImportEndsThePullsOfItsImage(t *testing.T) {
+	for pulled, restarts := range map[string]int{"docker.io/shop/db:latest": 1, "shop/db": 1, "db:2": 0, "op/db": 0} {
+		w := steptest.New(t)
+		w.Write("/opt/muster/bin/ctr", 0o755, "ELF")
+		w.Write("/etc/systemd/system/containerd.service", 0o644, "")
+		w.Write("/var/lib/kubelet/image_manager/pulling/sha256-1", 0o600, `{"kind":"ImagePullIntent","image":"`+pulled+`"}`)
+		s := step.Image{Ref: "docker.io/shop/db:latest", Blob: w.Upstream.AddBlob("docker.io/shop/db:latest\nlayers")}
+		if err := s.Do(t.Context(), w.Host); err != nil || w.Units.Restarts["containerd.service"] != restarts {
+			t.Errorf("during a pull of %s: %v, restarts %v", pulled, err, w.Units.Restarts)
+		}
+	}
+}

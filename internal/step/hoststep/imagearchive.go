@@ -79,7 +79,7 @@ func (a ImageArchive) Do(ctx context.Context, h *host.Host) error {
 	if err := recordArchivedImages(h, slices.AppendSeq(recorded, maps.Keys(a.Images))); err != nil {
 		return err
 	}
-	if err := a.load(ctx, h); err != nil {
+	if err := step.ImportImages(ctx, h, slices.Collect(maps.Keys(a.Images)), func() error { return a.load(ctx, h) }); err != nil {
 		// containerd stores each layer twice: compressed and unpacked.
 		return fmt.Errorf("import the images of %s: %w", a.File, atomicfile.ExplainOther(err, h.Path(step.ContainerdDir), step.ContainerdDir, 2*a.Size))
 	}
