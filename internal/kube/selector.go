@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -68,6 +69,16 @@ func (s NodeSelector) Matches(name string, has labels.Set) bool {
 	return slices.ContainsFunc(s.NodeSelectorTerms, func(t nodeTerm) bool {
 		return (!t.byLabel.Empty() || !t.byField.Empty()) && t.byLabel.Matches(has) && t.byField.Matches(labels.Set{"metadata.name": name})
 	})
+}
+
+// Node returns the name of the only node that the selector can select, or "".
+func (s NodeSelector) Node() string {
+	if len(s.NodeSelectorTerms) != 1 {
+		return ""
+	}
+	byLabel, _ := s.NodeSelectorTerms[0].byLabel.RequiresExactMatch("kubernetes.io/hostname")
+	byField, _ := s.NodeSelectorTerms[0].byField.RequiresExactMatch("metadata.name")
+	return cmp.Or(byField, byLabel)
 }
 
 // Requirement is a condition on one label or field.

@@ -4,9 +4,9 @@ package kube
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -23,8 +23,7 @@ type Volume struct {
 		NodeAffinity                  struct{ Required NodeSelector }
 	}
 	Status struct {
-		Phase                   string
-		LastPhaseTransitionTime time.Time
+		Phase string
 	}
 }
 
@@ -40,6 +39,9 @@ func (v Volume) nodes(all map[string]labels.Set) []string {
 	return found
 }
 
+// MovedTo is the annotation of a PersistentVolume with the data that a move has left behind. It has the name of the new node.
+const MovedTo = "muster/moved-to"
+
 // PinnedVolume is a volume with data that only some nodes can mount.
 type PinnedVolume struct {
 	Name, Size string
@@ -47,8 +49,11 @@ type PinnedVolume struct {
 	// Claim is the namespace/name of the claim that is bound to it. It is empty for a released volume, because
 	// the name of its former claim may be that of a claim with other data now.
 	Claim string
-	// Discarded reports whether an administrator has requested the deletion of the volume or of its claim, which is not complete.
+	// Discarded reports whether an administrator has requested the deletion of the volume or of its claim, which is not complete,
+	// or whether it is the old copy of a moved volume.
 	Discarded bool
+	// Directory reports whether it is a directory of one node, which muster can move.
+	Directory bool
 }
 
 // LocalTo reports whether only some of the hosts can mount the volume, so that the cluster loses it with them.
@@ -88,6 +93,10 @@ func PinnedVolumes(get Get, hosts ...string) ([]PinnedVolume, error) {
 	var all []PinnedVolume
 	for _, v := range volumes {
 		p := PinnedVolume{Name: v.Metadata.Name, Size: v.Spec.Capacity.Storage, Nodes: v.nodes(nodes), Discarded: v.Metadata.Deleting()}
+		p.Directory = IsDirectory(v.Spec.Local.Path) && v.Spec.NodeAffinity.Required.Node() != ""
+		if _, is := v.Metadata.Annotations[MovedTo]; is && v.Status.Phase != "Bound" {
+			p.Discarded = true
+		}
 		if claim, bound := claims[binding{v.Metadata.Name, v.Spec.ClaimRef.Namespace, v.Spec.ClaimRef.Name}]; bound {
 			p.Claim, p.Discarded = claim.Namespace+"/"+claim.Name, claim.Deleting()
 		}
@@ -116,4 +125,9 @@ func claimsByVolume(get Get) (map[binding]Meta, error) {
 // LocalVolumes returns those of some volumes that the cluster loses with some hosts, without the discarded ones.
 func LocalVolumes(all []PinnedVolume, hosts []string) []PinnedVolume {
 	return slices.DeleteFunc(slices.Clone(all), func(v PinnedVolume) bool { return v.Discarded || !v.LocalTo(hosts) })
+}
+
+// IsDirectory reports whether the path of a local volume is that of a directory, and not of a device.
+func IsDirectory(local string) bool {
+	return local != "" && !strings.HasPrefix(path.Clean(local), "/dev/")
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/installer"
 	"github.com/muster-project/muster/internal/workerpool/keeper"
@@ -17,7 +18,8 @@ import (
 
 // leadership runs the keepers while this control plane holds the Lease.
 type leadership struct {
-	election  store.Election
+	election  kube.Election
+	store     store.Store
 	installer *installer.Installer
 
 	term    context.Context // nil while it does not lead
@@ -29,14 +31,14 @@ type leadership struct {
 }
 
 // renewWithin ends a term well before another candidate takes the Lease.
-const renewWithin = store.LeaseDuration * 2 / 3
+const renewWithin = kube.LeaseDuration * 2 / 3
 
 // tick renews or takes the Lease, and wakes the keepers of pools that an operator or cluster-autoscaler has changed.
 func (l *leadership) tick(ctx context.Context, records workerpool.Records) error {
 	asked := time.Now()
 	limited, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
-	if err := l.election.Store.Announce(limited, records); err != nil {
+	if err := l.store.Announce(limited, records); err != nil {
 		return err
 	}
 	leads, err := l.election.Try(limited, asked)
@@ -70,7 +72,7 @@ func (l *leadership) begin(ctx context.Context) {
 	l.term, l.end, l.expiry = term, end, time.AfterFunc(renewWithin, end)
 	l.wake, l.orders = map[string]chan struct{}{}, map[string]string{}
 	for _, p := range l.installer.Inventory.Pools {
-		k := keeper.Keeper{Pool: p, Store: l.election.Store, Driver: l.installer.Drivers[p.Name], Installer: l.installer, Now: time.Now, Log: slog.With("pool", p.Name)}
+		k := keeper.Keeper{Pool: p, Store: l.store, Driver: l.installer.Drivers[p.Name], Installer: l.installer, Now: time.Now, Log: slog.With("pool", p.Name)}
 		wake := make(chan struct{}, 1)
 		l.wake[p.Name] = wake
 		l.keepers.Go(func() { k.Run(term, wake) })

@@ -100,7 +100,7 @@ func (s *service) run(ctx context.Context) error {
 		return err
 	}
 	defer stopServer()
-	lead := leadership{election: store.Election{Store: s.store, Name: self.Name}, installer: s.installer}
+	lead := leadership{election: s.store.Election(self.Name), store: s.store, installer: s.installer}
 	defer lead.resign()
 	var syncing sync.WaitGroup
 	defer syncing.Wait()

@@ -87,6 +87,28 @@ func (at Placement) Without(nodes ...string) []Stranded {
 	return all
 }
 
+// Refusal returns why a node could not run some pods if their claims were on it, or "". Without pods, it has to accept an ordinary one.
+func (at Placement) Refusal(pods []Pod, claims []string, node string) string {
+	t := trial{at, nil, map[string]Resources{}, map[string][]*Pod{}}
+	t.nodes = slices.DeleteFunc(slices.Clone(at.nodes), func(n Node) bool { return n.Metadata.Name != node })
+	t.volumes = maps.Clone(at.volumes)
+	for _, claim := range claims {
+		t.volumes[claim] = []string{node}
+	}
+	if len(pods) == 0 && (len(t.nodes) == 0 || !t.nodes[0].Open() || !t.nodes[0].suits(&Pod{})) {
+		return node + " is cordoned, tainted or not ready"
+	}
+	for i, p := range pods {
+		if !p.Leaves() {
+			return fmt.Sprintf("pod %s belongs to its node", p)
+		}
+		if reason, _ := t.place(&pods[i], p.Requests()); reason != "" {
+			return fmt.Sprintf("%s does not suit pod %s, or has no room for its requests", node, p)
+		}
+	}
+	return ""
+}
+
 // trial has the changes of one call of Without.
 type trial struct {
 	Placement

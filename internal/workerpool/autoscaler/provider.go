@@ -178,8 +178,8 @@ func (p Provider) deleteNodes(ctx context.Context, request *externalgrpc.NodesRe
 			switch {
 			case i < 0:
 				return status.Errorf(codes.NotFound, "%q is not a member of pool %s", node.Name, request.Id)
-			case volumes[r.Members[i].Name] != "":
-				return status.Errorf(codes.FailedPrecondition, "%s has the local volume %s", r.Members[i].Name, volumes[r.Members[i].Name])
+			case volumes[r.Members[i].Name].Name != "":
+				return status.Errorf(codes.FailedPrecondition, "%s has the local volume %s", r.Members[i].Name, volumes[r.Members[i].Name].Name)
 			case r.Members[i].Wanted():
 				r.Members[i].Dismiss(time.Now())
 				r.Size--

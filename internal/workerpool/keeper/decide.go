@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/driver"
@@ -34,7 +35,9 @@ type view struct {
 	pool    inventory.Pool
 	now     time.Time
 	nodes   map[string]store.Node
-	volumes map[string]string // by node
+	volumes map[string]kube.PinnedVolume // by node
+	// movesVolumes is set if a drain moves the volumes that are directories.
+	movesVolumes bool
 	// podLosses has, by node, a pod that would stop a drain. Only nodes that cannot be drained are read.
 	podLosses map[string]string
 	revoked   map[string]bool
@@ -255,23 +258,25 @@ func (v view) takeBack(r *workerpool.Record, missing int) (kept int) {
 	return kept
 }
 
-// shrink dismisses the members whose loss costs least: those without pods, then silent ones, then the newest.
+// shrink dismisses the members whose loss costs least: those without pods, then silent ones, then the newest, and last those whose volumes have to move.
 func (v view) shrink(r *workerpool.Record, surplus int) {
+	free := func(m workerpool.Member) bool { return v.kept(m) == "" }
 	for _, first := range []func(workerpool.Member) bool{
-		func(m workerpool.Member) bool { return m.Phase == workerpool.Creating },
-		func(m workerpool.Member) bool { return m.Phase == workerpool.Joining },
-		func(m workerpool.Member) bool { return !m.Silent.IsZero() },
-		workerpool.Member.Wanted,
+		func(m workerpool.Member) bool { return m.Phase == workerpool.Creating && free(m) },
+		func(m workerpool.Member) bool { return m.Phase == workerpool.Joining && free(m) },
+		func(m workerpool.Member) bool { return !m.Silent.IsZero() && free(m) },
+		free,
+		v.movable,
 	} {
 		for i, m := range slices.Backward(r.Members) {
-			if surplus > 0 && m.Wanted() && first(m) && v.kept(m) == "" {
+			if surplus > 0 && m.Wanted() && first(m) {
 				r.Members[i].Dismiss(v.now)
 				surplus--
 			}
 		}
 	}
 	if surplus > 0 {
-		r.Problem = cmp.Or(r.Problem, "the pool cannot shrink, because each remaining member has a local volume, or is off and may return")
+		r.Problem = cmp.Or(r.Problem, "the pool cannot shrink, because each remaining member has a local volume that cannot move, or is off and may return")
 	}
 }
 

@@ -5,6 +5,7 @@ package keeper
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ import (
 func fullPool(silent int) (*view, *workerpool.Record) {
 	v := &view{
 		pool: inventory.Pool{Name: "p", Max: 9, ReplaceAfter: 10 * time.Minute, Subnets: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}},
-		now:  time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), nodes: map[string]store.Node{}, volumes: map[string]string{},
+		now:  time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), nodes: map[string]store.Node{}, volumes: map[string]kube.PinnedVolume{},
 	}
 	r := &workerpool.Record{Size: 9}
 	for i := range r.Size {
@@ -73,8 +74,10 @@ func TestNoReplacementWhileManyAreSilent(t *testing.T) {
 
 func TestWhatProtectsADeadMember(t *testing.T) {
 	for want, change := range map[string]func(*view, *workerpool.Member, *store.Node){
-		"local volume data": func(v *view, m *workerpool.Member, _ *store.Node) { v.volumes[m.Name] = "data" },
-		"cordoned":          func(_ *view, _ *workerpool.Member, n *store.Node) { n.Spec.Unschedulable = true },
+		"local volume data": func(v *view, m *workerpool.Member, _ *store.Node) {
+			v.volumes[m.Name] = kube.PinnedVolume{Name: "data"}
+		},
+		"cordoned": func(_ *view, _ *workerpool.Member, n *store.Node) { n.Spec.Unschedulable = true },
 		"cannot turn it off": func(v *view, m *workerpool.Member, n *store.Node) {
 			m.Machine.Name, v.list.Machines[0].Name = "spare", "spare"
 			n.Status.VolumesAttached = []struct{}{{}}
@@ -135,6 +138,22 @@ func TestMemberThatReturnsLateIsDrainedIfItHasASubstitute(t *testing.T) {
 		v.setReady("p-0", true)
 		if v.after(time.Hour, r); r.Members[0].Phase != want {
 			t.Errorf("with max %d: %+v", most, r.Members[0])
+		}
+	}
+}
+
+func TestMembersWhoseVolumesCanMoveLeaveLast(t *testing.T) {
+	v, r := fullPool(0)
+	v.movesVolumes = true
+	v.volumes["p-8"], v.volumes["p-7"] = kube.PinnedVolume{Name: "directory", Directory: true}, kube.PinnedVolume{Name: "disk"}
+	for _, want := range [][]string{{"p-7", "p-8"}, {"p-7"}} {
+		v.shrink(r, 7)
+		var staying []string
+		for _, m := range r.Where(workerpool.Member.Wanted) {
+			staying = append(staying, m.Name)
+		}
+		if !slices.Equal(staying, want) {
+			t.Errorf("%q stay, want %q", staying, want)
 		}
 	}
 }

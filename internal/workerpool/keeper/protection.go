@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/installer"
 )
@@ -34,6 +35,7 @@ func (p *pass) observeNodes(ctx context.Context) (err error) {
 	if p.volumes, err = p.Store.LocalVolumes(ctx, members, leaving); err != nil {
 		return err
 	}
+	p.movesVolumes = units.VolumeController().Wanted(p.Installer.Inventory)
 	p.podLosses = map[string]string{}
 	for _, m := range p.record().Members {
 		if !p.registered(m) || p.nodes[m.Name].Ready() && m.Phase != workerpool.Deleting {
@@ -62,8 +64,8 @@ func (v view) protection(m workerpool.Member) string {
 		return ""
 	case node.Cordoned():
 		return "it is cordoned, as for maintenance"
-	case v.volumes[m.Name] != "":
-		return "it has the local volume " + v.volumes[m.Name]
+	case v.volumes[m.Name].Name != "":
+		return "it has the local volume " + v.volumes[m.Name].Name
 	case v.podLosses[m.Name] != "":
 		return v.podLosses[m.Name]
 	case m.Borrowed() && v.listed(m) && len(node.Status.VolumesAttached) > 0:
@@ -74,10 +76,15 @@ func (v view) protection(m workerpool.Member) string {
 
 // kept returns why a smaller pool must keep a member, or "". The pods of a running member are left to its drain.
 func (v view) kept(m workerpool.Member) string {
-	if v.nodes[m.Name].Ready() && v.volumes[m.Name] == "" {
+	if v.nodes[m.Name].Ready() && v.volumes[m.Name].Name == "" {
 		return ""
 	}
 	return v.protection(m)
+}
+
+// movable reports whether a drain takes the volumes of a member elsewhere. It stops before any change if no node can take them.
+func (v view) movable(m workerpool.Member) bool {
+	return v.movesVolumes && v.volumes[m.Name].Directory && v.nodes[m.Name].Ready() && !v.nodes[m.Name].Cordoned()
 }
 
 // keptProblem returns the problem of a member that is protected.

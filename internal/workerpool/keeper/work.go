@@ -125,7 +125,7 @@ func (p *pass) drain(ctx context.Context) error {
 	batch := p.due(workerpool.Leaving, workerpool.Member.Serves)
 	failed := installer.Failures{}
 	for _, m := range batch {
-		if volume := p.volumes[m.Name]; volume != "" {
+		if volume := p.volumes[m.Name].Name; volume != "" && !p.movable(m) {
 			failed[m.Name] = errors.New("it has the local volume " + volume)
 		}
 	}

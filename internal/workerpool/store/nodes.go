@@ -63,17 +63,18 @@ func (s Store) Nodes(ctx context.Context) (map[string]Node, error) {
 
 // LocalVolumes returns, by node, a PersistentVolume that the cluster would lose with that node once others have left.
 // A volume that only leaving nodes can mount keeps the first of them. Members count even without a Node.
-func (s Store) LocalVolumes(ctx context.Context, members, leaving []string) (map[string]string, error) {
+// It returns a directory only for a node that has no other such volume.
+func (s Store) LocalVolumes(ctx context.Context, members, leaving []string) (map[string]kube.PinnedVolume, error) {
 	all, err := kube.PinnedVolumes(s.get(ctx), members...)
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes: %w", err)
 	}
-	byNode := map[string]string{}
+	byNode := map[string]kube.PinnedVolume{}
 	for _, v := range all {
 		stays := slices.IndexFunc(v.Nodes, func(node string) bool { return !slices.Contains(leaving, node) })
 		last := v.Nodes[max(stays, 0)]
-		if !v.Discarded && v.LocalTo(append(slices.Clip(leaving), last)) {
-			byNode[last] = v.Name
+		if !v.Discarded && v.LocalTo(append(slices.Clip(leaving), last)) && (!v.Directory || byNode[last].Name == "") {
+			byNode[last] = v
 		}
 	}
 	return byNode, nil

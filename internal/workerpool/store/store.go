@@ -37,6 +37,11 @@ func (s Store) send(ctx context.Context, method, path string, body []byte) error
 	return err
 }
 
+// Election returns a candidate for the Lease of the leader.
+func (s Store) Election(name string) kube.Election {
+	return kube.Election{API: s.API, As: phases.Cluster{}.AsAdmin(), Lease: workerpool.Program, Name: name}
+}
+
 // Read returns the records.
 func (s Store) Read(ctx context.Context) (workerpool.Records, error) {
 	text, err := s.get(ctx)(workerpool.Path)

@@ -1,24 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package store
+package kube
 
 import (
 	"cmp"
 	"context"
 	"net/http"
 	"time"
-
-	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/workerpool"
 )
 
 // LeaseDuration is how long the others wait for a leader that does not renew its Lease.
 const LeaseDuration = 30 * time.Second
 
-// Election is one candidate for the Lease. As in client-go, it measures how long the Lease has stayed the same, so the clocks of hosts need not agree.
+// Election is one candidate for a Lease. As in client-go, it measures how long the Lease has stayed the same, so the clocks of hosts need not agree.
 type Election struct {
-	Store Store
-	Name  string
+	API API
+	As  Credentials
+	// Lease is its name in kube-system, and Name that of the candidate.
+	Lease, Name string
 
 	version string
 	changed time.Time
@@ -26,11 +25,11 @@ type Election struct {
 
 // Try takes or renews the Lease, and reports whether this candidate holds it.
 func (e *Election) Try(ctx context.Context, now time.Time) (bool, error) {
-	method, path := http.MethodPut, kube.Object(kube.Leases, kube.System, workerpool.Program)
-	lease, err := kube.Read[kube.Lease](e.Store.get(ctx), path)
-	if kube.IsNotFound(err) {
-		method, path = http.MethodPost, kube.In(kube.Leases, kube.System)
-		lease.Metadata.Name = workerpool.Program
+	method, path := http.MethodPut, Object(Leases, System, e.Lease)
+	lease, err := Read[Lease](Reader(ctx, e.API, e.As), path)
+	if IsNotFound(err) {
+		method, path = http.MethodPost, In(Leases, System)
+		lease.Metadata.Name = e.Lease
 	} else if err != nil {
 		return false, err
 	}
@@ -42,8 +41,8 @@ func (e *Election) Try(ctx context.Context, now time.Time) (bool, error) {
 	}
 	lease.Spec.HolderIdentity = e.Name
 	lease.Spec.LeaseDurationSeconds = int(LeaseDuration.Seconds())
-	err = e.Store.send(ctx, method, path, lease.Renewed(now))
-	if kube.IsConflict(err) {
+	_, err = e.API.Call(ctx, e.As, Call{Method: method, Path: path, ContentType: "application/json", Body: lease.Renewed(now)})
+	if IsConflict(err) {
 		return false, nil
 	}
 	return err == nil, err

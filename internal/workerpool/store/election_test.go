@@ -6,15 +6,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/step/steptest"
 )
 
 func TestOneCandidateLeadsWhateverTheClocks(t *testing.T) {
 	s := Store{API: steptest.NewAPI(t)}
-	a, b := &Election{Store: s, Name: "a"}, &Election{Store: s, Name: "b"}
-	clocks := map[*Election]time.Time{a: time.Now(), b: time.Now().Add(time.Hour)}
+	a, b := new(s.Election("a")), new(s.Election("b"))
+	clocks := map[*kube.Election]time.Time{a: time.Now(), b: time.Now().Add(time.Hour)}
 	for _, try := range []struct {
-		by     *Election
+		by     *kube.Election
 		second time.Duration
 		leads  bool
 	}{{a, 0, true}, {b, 1, false}, {a, 20, true}, {b, 40, false}, {b, 69, false}, {b, 70, true}, {a, 71, false}} {
