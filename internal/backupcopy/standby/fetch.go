@@ -35,6 +35,8 @@ type Fetcher struct {
 	// Free returns how many bytes are free there.
 	Free func() (int64, error)
 	Now  func() time.Time
+	// Volumes also fetches the repositories of volumes, to the directory of the configuration.
+	Volumes bool
 }
 
 // found is a backup of a control plane.
@@ -70,6 +72,9 @@ func (f Fetcher) Run(ctx context.Context) Run {
 		run.Damaged, damaged = "", nil
 	}
 	problems = append(problems, damaged, err, backup.PruneBy(ctx, f.Store, f.Config.Cluster, f.retained))
+	if f.Volumes {
+		problems = append(problems, f.fetchVolumes(ctx, run.Sources))
+	}
 	if err := errors.Join(problems...); err != nil {
 		run.Problem = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
@@ -140,12 +145,8 @@ func (f Fetcher) first(ctx context.Context, there []found, after time.Time) (nam
 }
 
 func (f Fetcher) fetch(ctx context.Context, e found) error {
-	free, err := f.Free()
-	if err != nil {
-		return err
-	}
-	if need := e.Backup.Size + Reserve; free < need {
-		return fmt.Errorf("%s was not fetched: %w", e.Backup.Name, &atomicfile.NoSpaceError{Mount: f.Config.Directory, Need: need, Free: free})
+	if err := f.reserve(e.Backup.Size); err != nil {
+		return fmt.Errorf("%s was not fetched: %w", e.Backup.Name, err)
 	}
 	return f.Open(ctx, f.Config.Sources[e.source].target(), func(store backup.Store) error {
 		return backup.Copy(ctx, store, f.Store, e.Entry)

@@ -3,6 +3,7 @@
 package target
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -12,18 +13,19 @@ import (
 	"github.com/pkg/sftp"
 
 	"github.com/muster-project/muster/backup"
+	"github.com/muster-project/muster/internal/volumes/mirror"
 )
 
 // Share serves the backups in a directory by SFTP, until the other side closes the
 // connection. A client can list and read them: it can change nothing, and reach no other
-// file.
-func Share(dir string, conn io.ReadWriteCloser) error {
+// file. The repositories of volumes, if there are any, are in mirror.Directory.
+func Share(ctx context.Context, dir string, volumes mirror.Source, conn io.ReadWriteCloser) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	s := shared{root}
+	s := shared{root, &sharedVolumes{ctx: ctx, source: volumes}}
 	err = sftp.NewRequestServer(conn, sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}).Serve()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // with or without open files
 		return nil
@@ -31,10 +33,16 @@ func Share(dir string, conn io.ReadWriteCloser) error {
 	return err
 }
 
-// shared has the handlers of Share. All paths of clients are names in one directory.
-type shared struct{ *os.Root }
+// shared has the handlers of Share. All paths of clients, except those of volumes, are names in one directory.
+type shared struct {
+	*os.Root
+	volumes *sharedVolumes
+}
 
 func (s shared) Fileread(r *sftp.Request) (io.ReaderAt, error) {
+	if file, is := belowVolumes(r.Filepath); is {
+		return s.volumes.read(file)
+	}
 	name := path.Base(r.Filepath)
 	if !backup.IsFile(name) {
 		return nil, fs.ErrNotExist
@@ -46,6 +54,9 @@ func (shared) Filewrite(*sftp.Request) (io.WriterAt, error) { return nil, fs.Err
 func (shared) Filecmd(*sftp.Request) error                  { return fs.ErrPermission }
 
 func (s shared) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
+	if file, is := belowVolumes(r.Filepath); is {
+		return s.volumes.list(file, r.Method == "List")
+	}
 	if r.Method != "List" {
 		info, err := s.Lstat(path.Base(r.Filepath))
 		return listing{info}, err
@@ -78,3 +89,12 @@ func (l listing) ListAt(to []fs.FileInfo, from int64) (int, error) {
 	}
 	return n, nil
 }
+
+// Streams are the standard ones, which end with the process.
+type Streams struct {
+	io.Reader
+	io.Writer
+}
+
+// Close does nothing.
+func (Streams) Close() error { return nil }

@@ -42,7 +42,7 @@ func TestShareIsReadOnly(t *testing.T) {
 	}
 	server, conn := net.Pipe()
 	ended := make(chan error, 1)
-	go func() { ended <- target.Share(dir, server) }()
+	go func() { ended <- target.Share(t.Context(), dir, nil, server) }()
 	client, err := sftp.NewClientPipe(conn, conn)
 	if err != nil {
 		t.Fatal(err)

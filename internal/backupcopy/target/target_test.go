@@ -91,6 +91,7 @@ func conform(t *testing.T, c backup.Target) {
 			}
 		}
 		names(t, s)
+		mirrors(t, s)
 		copies(t, s)
 	})
 }
