@@ -11,7 +11,7 @@ import (
 // oldDirectives are those of services that are known to work from systemd 247 on. The scenario
 // TestSystems tries a new one on the oldest and the strictest system.
 const oldDirectives = `After AmbientCapabilities Before BindPaths BindReadOnlyPaths CPUWeight CapabilityBoundingSet Delegate Description Documentation
-	Environment ExecReload ExecStart ExecStartPost ExecStartPre ExecStop FileDescriptorStoreMax Group IOSchedulingClass IOSchedulingPriority
+	Environment ExecReload ExecStart ExecStartPost ExecStartPre ExecStop ExecStopPost FileDescriptorStoreMax Group IOSchedulingClass IOSchedulingPriority
 	InaccessiblePaths KeyringMode KillMode KillSignal LimitCORE LimitNOFILE LimitNPROC LoadCredential LockPersonality LogsDirectory LogsDirectoryMode
 	MemoryAccounting MemoryDenyWriteExecute MemoryHigh MemoryMax MemoryMin Nice NoNewPrivileges OOMPolicy OOMScoreAdjust PartOf PrivateDevices
 	PrivateTmp ProtectClock ProtectControlGroups ProtectHome ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables

@@ -35,6 +35,9 @@ kind: PersistentVolumeClaim
 metadata:
   namespace: kube-system
   name: logs
+  # Its data expires, and its backups would take the room of those of databases.
+  annotations:
+    muster/backup-every: never
 spec:
   accessModes: [ReadWriteOnce]
   storageClassName: {{.VolumeClass | quote}}

@@ -247,6 +247,9 @@ kind: PersistentVolumeClaim
 metadata:
   namespace: kube-system
   name: monitoring
+  # Its data expires, and its backups would take the room of those of databases.
+  annotations:
+    muster/backup-every: never
 spec:
   accessModes: [ReadWriteOnce]
   storageClassName: {{.VolumeClass | quote}}

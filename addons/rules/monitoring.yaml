@@ -296,6 +296,22 @@ groups:
       summary: "{{ $labels.target }} lacks backups of {{ $labels.instance }}."
       next: muster status
       runbook: muster help backup-and-restore a-backup-fails
+  - alert: VolumeBackupOld
+    expr: time() - muster_volume_backup_timestamp_seconds > 2 * muster_volume_backup_interval_seconds
+    for: 1h
+    labels: {severity: critical}
+    annotations:
+      summary: "The volume {{ $labels.claim }} has no good backup from the last two intervals."
+      next: muster volumes list
+      runbook: muster help volumes-guide a-backup-of-a-volume-fails
+  - alert: VolumeBackupFails
+    expr: muster_volume_backup_failing == 1
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "The last backup, copy or verification of the volume {{ $labels.claim }} has failed."
+      next: muster status
+      runbook: muster help volumes-guide a-backup-of-a-volume-fails
 
 - name: pods
   rules:

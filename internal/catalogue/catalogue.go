@@ -30,6 +30,12 @@ const (
 // (nodeNameAnnotationKey in provisioner.go of github.com/rancher/local-path-provisioner).
 const VolumeNode = "local.path.provisioner/selected-node"
 
+// Restic is the artifact that backs up local volumes.
+const Restic = "restic"
+
+// VolumeDirectory is the default directory of local-path.
+const VolumeDirectory = "/var/lib/muster-volumes"
+
 // KeepDeletedVolumes is how long the data of a local-path volume stays after its claim was deleted.
 const KeepDeletedVolumes = 7 * 24 * time.Hour
 
@@ -119,7 +125,7 @@ func All() []Addon {
 			Name: LocalPath, About: "volumes on the disks of the nodes, by the default StorageClass",
 			Images: []Image{{"local-path-provisioner", Nodes}}, Directories: "directories",
 			Options: []Option{
-				{Name: "directories", List: true, Default: []string{"/var/lib/muster-volumes"}, Check: directory},
+				{Name: "directories", List: true, Default: []string{VolumeDirectory}, Check: directory},
 				booleanOption("default", true),
 			},
 		},
@@ -206,6 +212,9 @@ func Artifacts(names ...string) []string {
 	for _, name := range names {
 		if a, _ := Find(name); a.Kinds != "" {
 			artifacts = append(artifacts, a.Kinds)
+		}
+		if name == LocalPath {
+			artifacts = append(artifacts, Restic)
 		}
 	}
 	return artifacts

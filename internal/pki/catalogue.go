@@ -30,6 +30,8 @@ const (
 	UserProxier = "system:kube-proxy"
 	// UserApprover is bound by addons.ApproverRBAC.
 	UserApprover = "system:muster:approver"
+	// UserVolumes is bound by addons.VolumesRBAC.
+	UserVolumes = "system:muster:volumes"
 	// UserAddresses is bound by addons.AddressesRBAC.
 	UserAddresses = "system:muster:addresses"
 )
@@ -154,6 +156,19 @@ func Approver() Request { return client("approver", Kubernetes, UserApprover) }
 
 // Addresses is who `muster-node addresses` is: it may read pods, and write their IPAddress objects.
 func Addresses() Request { return client("addresses", Kubernetes, UserAddresses) }
+
+// VolumeController is who `muster-storage control` is, towards the API server and towards `muster-node volumes`.
+func VolumeController() Request { return client("volume-controller", Kubernetes, UserVolumes) }
+
+// VolumeServer is what `muster-node volumes` on the named node presents. It is a client to renew the
+// certificate; no binding names the user, so the API server lets it do nothing.
+func VolumeServer(node string) Request {
+	name := VolumeServerName(node)
+	return server(Request{Name: "volumes", CA: Kubernetes, CommonName: name, Usages: []Usage{ServerAuth, ClientAuth}}, []string{name}, nil)
+}
+
+// VolumeServerName is the only name in a node's VolumeServer certificate.
+func VolumeServerName(node string) string { return node + ".volumes.muster" }
 
 // VIP is who `muster-node vip` of the named host is towards those of the other
 // control planes. It signs adverts with it; no binding names the user, so the

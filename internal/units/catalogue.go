@@ -156,6 +156,29 @@ func Backup() Service {
 	}
 }
 
+func hasLocalPath(inv inventory.Inventory) bool {
+	_, on := inv.Addon(catalogue.LocalPath)
+	return on
+}
+
+// Volumes backs up and moves the local volumes of a node, and keeps the backups of others. It reads its certificate for each connection.
+func Volumes() Service {
+	return Service{
+		Unit: templates.VolumesService, Roles: nodes(), Wanted: hasLocalPath,
+		Ports:  []Port{{Network: "tcp", Number: templates.VolumesPort, For: "backups and moves of volumes", From: nodes()}},
+		Inputs: []string{program("muster-node")},
+		Leaves: []string{templates.VolumesRunDir},
+	}
+}
+
+// VolumeController schedules that. It reads its certificate again when that changes.
+func VolumeController() Service {
+	return Service{
+		Unit: templates.VolumeControllerService, Roles: controlPlane(), Wanted: hasLocalPath,
+		Inputs: []string{templates.BackupConfigPath, program("muster-storage")},
+	}
+}
+
 // Shim serves the containers of a node. Their processes outlive it (KillMode=process).
 func Shim() Service {
 	return Service{

@@ -79,7 +79,7 @@ func All() []Service {
 		Etcd(), Events(), APIServer(), ControllerManager(), Scheduler(), Approver(), VIP(), Addresses(), Backup(),
 		Balancer(),
 		Shim(), ImageGuard(), Containerd(), Kubelet(), Flanneld(), Reconciler(), Proxier(), KubeProxy(), NetworkPolicies(),
-		Signer(), Renewal(), Pools(),
+		Volumes(), VolumeController(), Signer(), Renewal(), Pools(),
 	}
 }
 

@@ -31,6 +31,7 @@ var commands = []struct {
 	{"sign", "renew the certificates of hosts without CA keys", sign},
 	{"renew", "renew this host's certificates if they are due", renew},
 	{"replicate", "fetch the backups of the control planes", replicate},
+	{"volumes", "back up and move this node's volumes, and keep the backups of others", volumes},
 	{"certificates", "print this host's certificates as JSON", certificates},
 	{"programs", "print this host's programs and their modules as JSON", programs},
 	{"netns", "run a program in the network of a pod, or capture its packets", netns},

@@ -10,4 +10,5 @@ import (
 	_ "github.com/muster-project/muster/internal/step/etcdstep"
 	_ "github.com/muster-project/muster/internal/step/hoststep"
 	_ "github.com/muster-project/muster/internal/step/manifeststep"
+	_ "github.com/muster-project/muster/internal/step/volumestep"
 )

@@ -23,6 +23,7 @@ func addons() []recipe {
 		addonImage("kube-state-metrics", kubeStateMetricsVersion, "k8s.io/kube-state-metrics/v2", "k8s.io/kube-state-metrics/v2", "github.com/prometheus/common/version.Version"),
 		addonImage("node-exporter", nodeExporterVersion, "github.com/prometheus/node_exporter", ".", "github.com/prometheus/common/version.Version"),
 		addonImage("metrics-server", metricsServerVersion, "sigs.k8s.io/metrics-server", "sigs.k8s.io/metrics-server/cmd/metrics-server", "k8s.io/client-go/pkg/version.gitVersion"),
+		restic(),
 		traefik(),
 		verticalAutoscaler(),
 		verticalAutoscalerKinds(),
@@ -83,6 +84,26 @@ func localPath() recipe {
 	r.image.Layers = append(r.image.Layers, layer{{Path: "/volume", File: "volume"}})
 	r.image.Config.User = ""
 	return r
+}
+
+// restic backs up local volumes. It is built without the clients of cloud storage, which are two thirds of its size.
+func restic() recipe {
+	const module = "github.com/restic/restic"
+	without := map[string]string{}
+	for _, backend := range []string{"azure", "b2", "gs", "s3", "swift"} {
+		without[`"`+module+`/internal/backend/`+backend+`"`] = ""
+		without["backends.Register("+backend+".NewFactory())"] = ""
+	}
+	return recipe{
+		name: "restic", version: resticVersion, group: bundle.Addon, license: "BSD-2-Clause",
+		module: module + "@v" + resticVersion,
+		makers: []maker{goBuild{
+			dir:      "internal/bundle/modules/restic",
+			programs: []program{{"restic", module + "/cmd/restic"}},
+			imports:  otherImports{"internal/backend/all/all.go": without},
+		}},
+		diskMiB: 300,
+	}
 }
 
 // networkPolicies is in every bundle, as clusters have that add-on by default.

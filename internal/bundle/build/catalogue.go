@@ -31,6 +31,7 @@ const (
 	networkPoliciesVersion  = "0.8.0"
 	nodeExporterVersion     = "1.13.1"
 	prometheusVersion       = "0.316.0"
+	resticVersion           = "0.19.0"
 	traefikVersion          = "3.7.13"
 	verticalVersion         = "1.7.3"
 	victoriaLogsVersion     = "1.52.2"
@@ -78,6 +79,7 @@ func catalogue(kubernetes string) []recipe {
 		own("muster-node", "./cmd/muster-node"),
 		own("muster-etcd", "./cmd/muster-etcd"),
 		own("muster-pools", "./cmd/muster-pools"),
+		own("muster-storage", "./cmd/muster-storage"),
 		own("muster-proxier", "./cmd/muster-proxier"),
 		own("containerd-shim-muster-v2", "./cmd/containerd-shim-muster-v2"),
 		proxierImage(),

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/bundle/bundles"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/system/atomicfile"
@@ -29,7 +30,7 @@ func (s *Server) extractPrograms() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"kubernetes", "muster-etcd", "helm"} {
+	for _, name := range []string{"kubernetes", "muster-etcd", "helm", "restic"} {
 		a, err := b.Lookup(bundle.NameFor(name, runtime.GOARCH))
 		for _, f := range a.Files {
 			err = errors.Join(err, extract(b, f, s.path(f.Name)))
@@ -66,30 +67,32 @@ func (s *Server) write(name string, data []byte) error {
 }
 
 // writeKeys writes one CA, a certificate for all servers, and one for all clients.
-func (s *Server) writeKeys() error {
-	ca, caKey, err := pki.NewCA("test", time.Now(), pki.CAValidity)
-	if err != nil {
+func (s *Server) writeKeys() (err error) {
+	if s.ca, s.caKey, err = pki.NewCA("test", time.Now(), pki.CAValidity); err != nil {
 		return err
 	}
-	for name, request := range map[string]pki.Request{"server": pki.EtcdPeer("kubernetes"), "admin": pki.SuperAdmin()} {
-		key, err := pki.NewKey()
-		if err != nil {
-			return err
-		}
-		csr, err := pki.CSR(key, request)
-		if err != nil {
-			return err
-		}
-		cert, err := pki.Sign(ca, caKey, csr, request, time.Now())
-		if err != nil {
-			return err
-		}
-		encoded, err := pki.EncodeKey(key)
-		if err := errors.Join(err, s.write(name+".crt", cert), s.write(name+".key", encoded)); err != nil {
-			return err
-		}
+	_, server := s.Issue("server", pki.EtcdPeer("kubernetes"))
+	_, admin := s.Issue("admin", pki.SuperAdmin())
+	return errors.Join(server, admin, s.write("ca.crt", s.ca))
+}
+
+// Issue writes a certificate of the server's CA to files with a name.
+func (s *Server) Issue(name string, request pki.Request) (kube.Credentials, error) {
+	as := kube.Credentials{Server: s.As.Server, CA: s.As.CA, Cert: s.path(name + ".crt"), Key: s.path(name + ".key")}
+	key, err := pki.NewKey()
+	if err != nil {
+		return as, err
 	}
-	return s.write("ca.crt", ca)
+	csr, err := pki.CSR(key, request)
+	if err != nil {
+		return as, err
+	}
+	cert, err := pki.Sign(s.ca, s.caKey, csr, request, time.Now())
+	if err != nil {
+		return as, err
+	}
+	encoded, err := pki.EncodeKey(key)
+	return as, errors.Join(err, s.write(name+".crt", cert), s.write(name+".key", encoded))
 }
 
 const kubeconfig = `apiVersion: v1

@@ -31,6 +31,7 @@ type Server struct {
 	As  kube.Credentials // of a member of system:masters
 
 	dir       string
+	ca, caKey []byte
 	port      uint16 // of the API server
 	etcdURL   string
 	processes []*exec.Cmd // etcd first
@@ -158,3 +159,6 @@ func (s *Server) Kubectl(t testing.TB, input string, args ...string) string {
 func (s *Server) Helm() (program, kubeconfig string) {
 	return s.path("helm"), "--kubeconfig=" + s.Kubeconfig()
 }
+
+// Restic returns the path of the bundle's restic.
+func (s *Server) Restic() string { return s.path("restic") }

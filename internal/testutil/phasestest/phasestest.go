@@ -41,7 +41,7 @@ func Built() Bundle {
 	b := Bundle{}
 	b.add("kubernetes", "kubelet", "kubernetes")
 	b.kubernetes()
-	for _, one := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc", "muster-etcd", "muster-node", "muster-pools", "muster-proxier", "containerd-shim-muster-v2"} {
+	for _, one := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc", "muster-etcd", "muster-node", "muster-pools", "muster-storage", "restic", "muster-proxier", "containerd-shim-muster-v2"} {
 		b.add(one, one)
 	}
 	b.add("cni-plugins", "bridge", "host-local", "loopback", "portmap")

@@ -31,6 +31,7 @@ func daemons() []string {
 	return []string{
 		"flanneld", "kube-controller-manager", "kube-scheduler",
 		"muster-addresses", "muster-approver", "muster-balancer", "muster-events", "muster-image-guard", "muster-pools", "muster-reconciler", "muster-shim", "muster-signer", "muster-vip",
+		"muster-volume-controller", "muster-volumes",
 	}
 }
 
@@ -174,18 +175,18 @@ func (s services) certificates(to metrics) error {
 	return errors.Join(errs...)
 }
 
-// backups returns the metrics that muster-backup has written; none on hosts without backups.
+// backups returns the metrics that muster-backup and muster-volume-controller have written; none on hosts without backups.
 func (s services) backups() ([]*dto.MetricFamily, error) {
-	file, err := os.Open(s.path("run/muster-backup/metrics.prom"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	var text []byte
+	for _, name := range []string{"metrics.prom", "volumes.prom"} {
+		part, err := os.ReadFile(s.path("run/muster-backup/" + name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		text = append(text, part...)
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
 	parser := expfmt.NewTextParser(model.LegacyValidation)
-	families, err := parser.TextToMetricFamilies(file)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("read the metrics of muster-backup: %w", err)
 	}

@@ -33,25 +33,20 @@ func (c *command) share() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "share", Short: "Let another host read the backups by SFTP on the standard streams", Args: arguments("share", ""),
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if _, err := os.Stat(volumeController); err == nil {
+				return syscall.Exec(storage, []string{storage, "share"}, os.Environ())
+			}
 			conf, err := backup.Load(file)
 			if err != nil {
 				return err
 			}
-			return target.Share(conf.Directory, streams{c.in, c.out})
+			return target.Share(cmd.Context(), conf.Directory, nil, target.Streams{Reader: c.in, Writer: c.out})
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", backup.DefaultPath, "configuration of the backups")
 	return cmd
 }
-
-// streams are the standard ones, which end with the process.
-type streams struct {
-	io.Reader
-	io.Writer
-}
-
-func (streams) Close() error { return nil }
 
 // standby makes the commands of a host of the second site. They work as the owner of the
 // copies, who can do nothing else.
@@ -96,7 +91,7 @@ func (c *command) fetch(ctx context.Context, conf standby.Config, _ string) erro
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	run := standby.Fetcher{
-		Config: conf, Open: target.Use, Store: backup.Directory(conf.Directory), Now: time.Now,
+		Config: conf, Open: target.Use, Store: backup.Directory(conf.Directory), Now: time.Now, Volumes: true,
 		Free: func() (int64, error) { return free(conf.Directory) },
 	}.Run(ctx)
 	if err := writeJSON(filepath.Join(conf.Directory, standby.LastRun), run); err != nil {
@@ -285,3 +280,6 @@ func writeFrom(path string, content io.Reader) error {
 	_, err = io.Copy(f, content)
 	return errors.Join(err, f.Close())
 }
+
+// Where the unit of the controller of volumes exists, its program shares the backups, with those of the volumes.
+const volumeController, storage = "/etc/systemd/system/muster-volume-controller.service", "/opt/muster/bin/muster-storage"
