@@ -73,8 +73,8 @@ func (c *Cluster) checkAuthor(a *backup.Archive, kube Kubeconfig, unverified boo
 		kube.Context, kube.Path)
 }
 
-// encryptionKeys returns the names of the keys for Secrets.
-func encryptionKeys(a *backup.Archive) ([]string, error) {
+// readEncryptionKeys returns the keys for Secrets.
+func readEncryptionKeys(a *backup.Archive) ([]encryption.Key, error) {
 	text, err := readBackup(a, encryption.Path)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func encryptionKeys(a *backup.Archive) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s of the backup: %w", encryption.Path, err)
 	}
-	return encryption.Names(keys), nil
+	return keys, nil
 }
 
 func readBackup(a *backup.Archive, name string) ([]byte, error) {

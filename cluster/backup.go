@@ -5,8 +5,10 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/muster-project/muster/internal/backups"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -53,9 +55,14 @@ func (c *Cluster) backups() *backups.Cluster {
 	return &backups.Cluster{Inventory: c.Inventory, Pool: c.Pool, Warn: c.warn}
 }
 
-// CreateBackup creates a backup on the first control plane that can be reached, and
-// returns it once it was tested and replicated. One that cannot be restored is returned with an error.
+// CreateBackup creates a backup of each local volume, and then one of the cluster on the first control plane that can be
+// reached. It returns that once it was tested and replicated. One that cannot be restored is returned with an error, as is one without all volumes.
 func (c *Cluster) CreateBackup(ctx context.Context) (Backup, error) {
 	c.refresh()
-	return c.backups().Create(ctx)
+	count, failed := c.backups().BackUpVolumes(ctx, c.note)
+	if count > 0 {
+		c.note(prose.Plural(count, "volume") + " backed up")
+	}
+	made, err := c.backups().Create(ctx)
+	return made, errors.Join(err, failed)
 }

@@ -33,6 +33,11 @@ type Remove struct {
 	// Dead reports that the machines will never answer. They stay as they are, and the
 	// inventory need not have them.
 	Dead bool
+
+	// formerSite is set for the nodes of a cluster that continues elsewhere, whose volumes are restored only
+	// if they are among the fetched PersistentVolumes, and only after the removal.
+	formerSite bool
+	fetched    []string
 }
 
 func (g Remove) validate(inv inventory.Inventory) error {
@@ -99,8 +104,11 @@ func (g Remove) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	tasks, err := leave.Remove(rest.phases(s.after(gone)), gone, g.Drain)
-	p := plan.Plan{Cluster: c.Inventory.Cluster, Tasks: tasks}
-	return p.Without(s.isLeftOut), err
+	p := plan.Plan{Cluster: c.Inventory.Cluster, Tasks: tasks}.Without(s.isLeftOut)
+	if g.Dead && len(s.saved) > 0 && !g.formerSite {
+		p.Tasks = append(p.Tasks, leave.AwaitVolumes(rest.phases(s.after(gone)), g.Hosts, p.Tasks))
+	}
+	return p, err
 }
 
 // leaving returns what the plan needs to know of hosts that leave. Members of etcd that
@@ -116,7 +124,7 @@ func (c *Cluster) leaving(s State, hosts []string, dead bool) []leave.Host {
 		}
 		gone := leave.Host{
 			Host: h, Dead: dead, UID: s.Nodes[name].Metadata.UID, Revocation: pki.Revoke(name, s.certificates(name), s.Time),
-			Stopped: slices.Contains(s.outside(c.Inventory), name),
+			Stopped: slices.Contains(s.outside(c.Inventory), name), Saved: s.savedOn(name), Keeper: slices.Contains(s.keepers, name),
 		}
 		if s.Facts[name].Member {
 			running = append(running, gone)
@@ -200,6 +208,9 @@ func (g Replace) plan(c *Cluster, s State) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	p, err := Converge{Hosts: hosts, Ignore: g.Ignore}.plan(c, s)
+	if len(s.saved) > 0 {
+		p.Tasks = append(p.Tasks, leave.AwaitVolumes(joined.phases(s, g.Host), hosts, p.Tasks))
+	}
 	return p.Following(tasks), err
 }
 

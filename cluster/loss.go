@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/muster-project/muster/internal/health/query"
@@ -118,7 +119,12 @@ func (s State) VolumesOn(hosts []string) []plan.Loss {
 	}
 	var all []plan.Loss
 	for _, v := range kube.LocalVolumes(s.volumes, hosts) {
-		all = append(all, loss(plan.LossVolume, v.String(), v.Nodes...)...)
+		switch saved, is := s.saved[v.Name]; {
+		case !is:
+			all = append(all, loss(plan.LossVolume, v.String(), v.Nodes...)...)
+		case !saved.backup.IsZero():
+			all = append(all, loss(plan.LossVolume, fmt.Sprintf("the writes to %s since its backup of %s", v, withAge(saved.backup)), v.Nodes...)...)
+		}
 	}
 	return all
 }
@@ -151,7 +157,7 @@ func (Reset) assess(ctx context.Context, c *Cluster, s State) (State, error) {
 }
 
 func (g Remove) assess(ctx context.Context, c *Cluster, s State) (State, error) {
-	return c.withVolumes(ctx, s, g.Hosts...), nil
+	return c.withSaved(ctx, c.withVolumes(ctx, s, g.Hosts...), g)
 }
 
 func (g Replace) assess(ctx context.Context, c *Cluster, s State) (State, error) {
@@ -159,7 +165,10 @@ func (g Replace) assess(ctx context.Context, c *Cluster, s State) (State, error)
 	if err != nil {
 		return s, err
 	}
-	return c.withImages(ctx, c.withVolumes(ctx, s))
+	if s, err = c.withSaved(ctx, c.withVolumes(ctx, s), Remove{Hosts: []string{g.Host}, Dead: true}); err != nil {
+		return s, err
+	}
+	return c.withImages(ctx, s)
 }
 
 // withVolumes adds the volumes that are pinned to nodes. An error is a warning, as a broken cluster can be reset,

@@ -37,6 +37,9 @@ type State struct {
 	// Nodes are the cluster's nodes by name; nil if no API server listed them, and NoNodes is why.
 	Nodes   map[string]diagnose.Node
 	NoNodes error
+	// saved are the volumes that outlive the hosts that leave, by name, and keepers the nodes with backups of volumes.
+	saved   map[string]savedVolume
+	keepers []string
 	// APIServers are the versions of those that answer, by host.
 	APIServers map[string]APIVersion
 	Impact     Impact    // of an upgrade

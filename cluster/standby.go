@@ -203,6 +203,9 @@ type StandDown struct {
 	// Servers only ends what writes to etcd, so that the next backup has the last write. It is
 	// refused if etcd could not create that backup.
 	Servers bool
+
+	// pods only ends the kubelets and all pods, so that the next backups of the volumes have the last write.
+	pods bool
 }
 
 func (StandDown) validate(inventory.Inventory) error { return nil }
@@ -223,6 +226,9 @@ func (g StandDown) plan(c *Cluster, s State) (plan.Plan, error) {
 	for _, h := range c.Inventory.Hosts {
 		switch {
 		case s.isLeftOut(h.Name) || s.Facts[h.Name].Cluster == "":
+		case g.pods && h.IsNode():
+			p.Tasks = append(p.Tasks, leave.StopPods(h.Name))
+		case g.pods:
 		case !g.Servers:
 			p.Tasks = append(p.Tasks, leave.Stop(h.Name))
 		case h.Has(inventory.ControlPlane):

@@ -156,8 +156,8 @@ func TestTheFirstSiteStops(t *testing.T) {
 		goal cluster.StandDown
 		want string
 	}{
-		{cluster.StandDown{Servers: true}, "cp-1/reset/servers: stop muster-vip.service, stop muster-addresses.service, stop muster-approver.service, stop kube-scheduler.service, " +
-			"stop kube-controller-manager.service, stop kube-apiserver.service\n"},
+		{cluster.StandDown{Servers: true}, "cp-1/reset/servers: stop muster-vip.service, stop muster-addresses.service, stop muster-volume-controller.service, stop muster-approver.service, " +
+			"stop kube-scheduler.service, stop kube-controller-manager.service, stop kube-apiserver.service\n"},
 		{cluster.StandDown{}, "cp-1/reset/stop: stop services, end pods\nw-1/reset/stop: stop services, end pods\n"},
 	} {
 		p, err := s.Plan(s.State, test.goal)

@@ -99,6 +99,9 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 	keepsRoles := func(h inventory.Host) bool { return len(s.lostRoles(c.Inventory, h)) == 0 }
 	if leaving := slices.DeleteFunc(slices.Clone(c.Inventory.Hosts), keepsRoles); len(leaving) > 0 {
 		s = c.withEvicted(ctx, c.withVolumes(ctx, s), inventory.Names(leaving))
+		if s, err = c.withSaved(ctx, s, Remove{Hosts: inventory.Names(leaving), Drain: g.Drain}); err != nil {
+			return s, err
+		}
 	}
 	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, s))
 	if g.Restored {

@@ -84,7 +84,7 @@ func (c *Cluster) Failover(ctx context.Context, o FailoverOptions) (r Result, er
 	if r, err = c.planRestore(ctx, a, former, o.Ignore); err != nil {
 		return r, unchanged(err)
 	}
-	if ok, err := c.consent(ctx, &r, failoverQuestion(a.Manifest, r.Before, answers)); !ok {
+	if ok, err := c.consent(ctx, &r, failoverQuestion(a.Manifest, r.Before, answers)+c.describeFetched(ctx)); !ok {
 		return r, err
 	}
 	return c.takeOver(ctx, r, o)
@@ -108,7 +108,7 @@ func failoverQuestion(m backup.Manifest, s State, answers []string) string {
 
 // takeOver runs the plan of a restore, and removes what the cluster had at its first site.
 func (c *Cluster) takeOver(ctx context.Context, r Result, o FailoverOptions) (Result, error) {
-	r, err := c.execute(ctx, r)
+	r, err := c.execute(ctx, c.withVolumeDirs(r))
 	if err == nil && o.Force {
 		err = c.awaitOwnServers(ctx)
 	}
@@ -135,7 +135,11 @@ func (c *Cluster) resume(ctx context.Context, s State, o FailoverOptions) (Resul
 
 // complete removes the nodes of the first site, has the hosts of this one join, and ends the fetching of backups.
 func (c *Cluster) complete(ctx context.Context, o FailoverOptions, join func() (Result, error)) (Result, error) {
-	if err := c.removeFormerNodes(ctx, o.Ignore); err != nil {
+	fetched, err := c.adoptVolumes(ctx)
+	if err == nil {
+		err = c.removeFormerNodes(ctx, o.Ignore, fetched)
+	}
+	if err != nil {
 		return Result{}, errors.Join(err, errors.New("the cluster has started here, but still has nodes of the primary site: run the same command again"))
 	}
 	r, err := join()
@@ -146,12 +150,12 @@ func (c *Cluster) complete(ctx context.Context, o FailoverOptions, join func() (
 	if err == nil {
 		_, err = c.reach(ctx, s, EndStandby{})
 	}
-	return r, err
+	return r, errors.Join(err, volumeFill{}.await(ctx, c))
 }
 
 // removeFormerNodes removes the nodes of the first site, so that their pods start here. Until then,
-// Services choose pods that no longer run, and CoreDNS has no others.
-func (c *Cluster) removeFormerNodes(ctx context.Context, ignore []string) error {
+// Services choose pods that no longer run, and CoreDNS has no others. The fetched PersistentVolumes are restored once this site has nodes.
+func (c *Cluster) removeFormerNodes(ctx context.Context, ignore, fetched []string) error {
 	s, err := c.observe(ctx)
 	nodes := s.FormerNodes(c.Inventory)
 	if err != nil || len(nodes) == 0 {
@@ -166,8 +170,8 @@ func (c *Cluster) removeFormerNodes(ctx context.Context, ignore []string) error 
 		return err
 	}
 	c.note("removing the nodes of the primary site, so that their pods start here: " + prose.ShortList(nodes))
-	// Volumes of local-path stay at the first site, and must not keep the second from starting.
-	if r, err = c.planRemoval(ctx, Remove{Hosts: union(nodes, nil), Dead: true, Drain: leave.Drain{DeleteLocalData: true}}); err == nil {
+	// Volumes without backups stay at the first site, and must not keep the second from starting.
+	if r, err = c.planRemoval(ctx, Remove{Hosts: union(nodes, nil), Dead: true, formerSite: true, fetched: fetched, Drain: leave.Drain{DeleteLocalData: true}}); err == nil {
 		_, err = c.runRemoval(ctx, r)
 	}
 	return err

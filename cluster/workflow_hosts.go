@@ -27,7 +27,8 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 		return r, unchanged(err)
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
-	outages := upgrade.Outages(r.Before.Impact.Workloads, [][]string{g.Hosts})
+	question += r.Before.describeSaved()
+	outages := upgrade.Outages(r.Before.afterMoves(), [][]string{g.Hosts})
 	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
 	question = strings.TrimSpace(question + "\n" + lasting("These pods cannot start on the other nodes:", outages))
 	if ok, err := c.consent(ctx, &r, question); !ok {

@@ -24,6 +24,8 @@ import (
 type ResetOptions struct {
 	// DeleteBackups saves no backup on this computer: the reset cannot be undone.
 	DeleteBackups bool
+	// DeleteVolumes saves no backup of the local volumes.
+	DeleteVolumes bool
 	Keys          []age.Identity // that test the saved backup; empty means DefaultKeys
 	Kubeconfig    Kubeconfig     // from which the cluster is removed
 }
@@ -53,6 +55,9 @@ func (c *Cluster) Reset(ctx context.Context, o ResetOptions) (r Result, saved []
 		return r, nil, err
 	}
 	if !o.DeleteBackups {
+		if err := c.keepVolumes(ctx, s, o); err != nil {
+			return r, nil, err
+		}
 		if saved, err = c.keepBackups(ctx, s, keys); err != nil {
 			return r, saved, err
 		}
@@ -81,6 +86,9 @@ func (c *Cluster) resetQuestion(ctx context.Context, s State, o ResetOptions) (s
 			return "", err
 		}
 		fate = fmt.Sprintf("Its backups are saved in %s first; they contain neither images nor the contents of volumes.", dir)
+		if s.savesVolumes(o) {
+			fate = fmt.Sprintf("Its backups are saved in %s first, with new ones of the local volumes that have backups.", dir)
+		}
 	}
 	return fmt.Sprintf("This deletes cluster %s of %s with all its data on %s, including the local-path volumes: %s.\n%s\n%s",
 		c.Inventory.Cluster, c.File, prose.Plural(len(c.Inventory.Hosts), "host"), prose.ShortList(c.withAddresses(c.Inventory.Names())), serves, fate) + c.leftByReset(), nil
@@ -93,6 +101,29 @@ func notReset(s State) error {
 		errs = append(errs, &hostconn.HostError{Host: name, Err: fmt.Errorf("%w; it was NOT reset: run the same command again once it can be reached", s.LeftOut[name])})
 	}
 	return errors.Join(errs...)
+}
+
+// savesVolumes reports whether a reset saves them. A switchover has taken those of the site that it has stopped.
+func (s State) savesVolumes(o ResetOptions) bool {
+	return s.managesVolumes() && !o.DeleteVolumes && !s.isStopped()
+}
+
+// keepVolumes creates and saves backups of the volumes before a reset.
+func (c *Cluster) keepVolumes(ctx context.Context, s State, o ResetOptions) error {
+	if !s.savesVolumes(o) {
+		return nil
+	}
+	dir, err := userdir.Backups(c.Inventory.Cluster)
+	if err == nil {
+		_, err = c.backups().BackUpVolumes(ctx, c.note)
+	}
+	if err == nil {
+		_, err = c.backups().SaveVolumes(ctx, dir, c.note)
+	}
+	if err != nil {
+		return unchanged(&UnsavedError{Reason: errors.Join(err, errors.New("--delete-local-data saves the backups without the volumes"))})
+	}
+	return nil
 }
 
 // keepBackups saves the backups before a reset. It returns an error unless a restore can undo the reset.
@@ -127,6 +158,9 @@ func (c *Cluster) saveBeforeReset(ctx context.Context) error {
 	s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Inventory.Names())
 	if err != nil {
 		return unchanged(&UnsavedError{Reason: err})
+	}
+	if err := c.keepVolumes(ctx, s, ResetOptions{}); err != nil {
+		return err
 	}
 	keys, _ := c.keys(nil) // SaveBackups reports a missing key
 	saved, err := c.keepBackups(ctx, s, keys)

@@ -5,6 +5,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/backup"
 	"github.com/muster-project/muster/internal/errtree"
+	"github.com/muster-project/muster/internal/pki/encryption"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
@@ -31,14 +33,13 @@ type RestoreOptions struct {
 	// Drill restores a copy beside the cluster, on those hosts that belong to none. It takes the others, and the addresses
 	// and destinations that two clusters cannot share, out of Inventory and out of its file.
 	Drill bool
+	// Directory is that of the backup's file, in which the backups of volumes may be saved, too. It may be empty.
+	Directory string
 }
 
 // Restore replaces the cluster by that of a backup, on its hosts or on new ones, after a question.
 func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptions) (Result, error) {
-	if !a.Manifest.Restorable && !o.Untested {
-		return Result{}, unchanged(fmt.Errorf("the backup could not be restored when it was created: %s; use another backup, or --untested to try it", a.Manifest.Problem))
-	}
-	if err := c.checkAuthor(a, o.Kubeconfig, o.Unverified); err != nil {
+	if err := c.checkBackup(a, o); err != nil {
 		return Result{}, unchanged(err)
 	}
 	former, err := backupInventory(a)
@@ -53,16 +54,32 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 	if err == nil {
 		err = c.refuseSecondCluster(ctx, r.Before, a, former)
 	}
-	if err != nil {
+	fill, unread := c.planFill(r.Before, o.Directory)
+	if err = cmp.Or(err, unread); err != nil {
 		return r, unchanged(err)
 	}
-	if ok, err := c.consent(ctx, &r, restoreQuestion(a.Manifest, r.Before)); !ok {
+	r.Plan.Tasks = append(r.Plan.Tasks, fill.tasks(c, r)...)
+	if ok, err := c.consent(ctx, &r, restoreQuestion(a.Manifest, r.Before)+fill.describe()); !ok {
 		return r, err
 	}
 	if r, err = c.execute(ctx, r); err != nil {
 		return r, err
 	}
-	return c.joinOthers(ctx, r.Before, o.Ignore)
+	if err := errors.Join(fill.upload(ctx, c, r.Before), fill.holdMissing(ctx, c, r.Before)); err != nil {
+		return r, err
+	}
+	if r, err = c.joinOthers(ctx, r.Before, o.Ignore); err != nil {
+		return r, err
+	}
+	return r, fill.await(ctx, c)
+}
+
+// checkBackup returns an error for a backup that has failed its test, or whose author is unknown.
+func (c *Cluster) checkBackup(a *backup.Archive, o RestoreOptions) error {
+	if !a.Manifest.Restorable && !o.Untested {
+		return fmt.Errorf("the backup could not be restored when it was created: %s; use another backup, or --untested to try it", a.Manifest.Problem)
+	}
+	return c.checkAuthor(a, o.Kubeconfig, o.Unverified)
 }
 
 // restoreForDrill is Restore with RestoreOptions.Drill.
@@ -89,7 +106,7 @@ func (c *Cluster) restoreForDrill(ctx context.Context, a *backup.Archive, former
 	if err := c.awaitOwnServers(ctx); err != nil {
 		return r, err
 	}
-	if err := c.removeFormerNodes(ctx, ignore); err != nil {
+	if err := c.removeFormerNodes(ctx, ignore, nil); err != nil {
 		return r, err
 	}
 	return c.joinOthers(ctx, r.Before, ignore)
@@ -99,7 +116,8 @@ func (c *Cluster) restoreForDrill(ctx context.Context, a *backup.Archive, former
 func (c *Cluster) planRestore(ctx context.Context, a *backup.Archive, former inventory.Inventory, ignore []string) (r Result, err error) {
 	g := Restore{Manifest: a.Manifest, Recipients: a.Recipients, Network: former.Network, Run: runName(), Ignore: ignore, hasPools: len(former.Pools) > 0}
 	c.setMembers(workerpool.Records{}, workerpool.Member.Serves) // the restored pools are paused
-	g.EncryptionKeys, err = encryptionKeys(a)
+	keys, err := readEncryptionKeys(a)
+	g.EncryptionKeys = encryption.Names(keys)
 	if err := cmp.Or(err, ValidateChecks(ignore), c.validate(g)); err != nil {
 		return r, err
 	}

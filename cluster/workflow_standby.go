@@ -166,6 +166,9 @@ func stoppedQuestion(m backup.Manifest) string {
 // move stops the cluster of the first site, and has the second one fetch its newest backup. It
 // returns what that has, and whether the backup was created after the last write.
 func (c *Cluster) move(ctx context.Context, first *Cluster, running State) (hosts []backups.Copies, current bool, err error) {
+	if err := c.moveVolumes(ctx, first, running); err != nil {
+		return nil, false, err
+	}
 	if _, err := first.reach(ctx, running, StandDown{Servers: true}); err != nil {
 		return nil, false, err
 	}

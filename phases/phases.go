@@ -135,6 +135,12 @@ func (c Cluster) On(h inventory.Host) Cluster {
 	return c
 }
 
+// For returns the cluster with the programs and images of an architecture.
+func (c Cluster) For(arch string) Cluster {
+	c.arch = arch
+	return c
+}
+
 // Artifact returns an artifact of the bundle.
 func (c Cluster) Artifact(name string) (bundle.Artifact, error) {
 	return c.Artifacts.Lookup(bundle.NameFor(name, c.arch))

@@ -141,7 +141,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.addLostData()
 	l.addUnlisted(members)
 	l.addIgnoredPolicies(ctx, enforced)
-	l.addDeletedVolumes(ctx)
+	l.addVolumes(ctx)
 	l.addClosedWorkers()
 	for _, f := range cutOff {
 		l.host(f.host).found(f.finding)

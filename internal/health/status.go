@@ -36,6 +36,8 @@ type Status struct {
 	ReturnsTo string `json:"returnsTo,omitempty"`
 	// Unlisted are hosts of the cluster that the inventory does not have.
 	Unlisted []string `json:"unlisted,omitempty"`
+	// Volumes are those that have a claim, with their backups.
+	Volumes []Volume `json:"volumes,omitempty"`
 	// DeletedVolumes are the local-path volumes whose claims are deleted, and whose data is still kept.
 	DeletedVolumes []DeletedVolume `json:"deletedVolumes,omitempty"`
 	// Workloads are those of the users. It is nil if they could not be read.

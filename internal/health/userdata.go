@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/templates"
 )
@@ -36,20 +37,17 @@ func (l *look) read(ctx context.Context, from func(kube.Get)) {
 	from(query.FromAny(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts))
 }
 
-func (l *look) addDeletedVolumes(ctx context.Context) {
+func (l *look) addDeletedVolumes(all []volumes.Volume) {
 	if _, on := l.cluster.Addon(catalogue.LocalPath); !on {
 		return
 	}
-	l.read(ctx, func(get kube.Get) {
-		_ = kube.Each(get, kube.Volumes, func(v kube.Volume) { // the probes report an API server that fails
-			node, claim := v.Metadata.Annotations[catalogue.VolumeNode], v.Spec.ClaimRef
-			if node == "" || v.Status.Phase != "Released" || v.Spec.PersistentVolumeReclaimPolicy != "Delete" || v.Metadata.Deleting() {
-				return
-			}
-			until := v.Status.LastPhaseTransitionTime.Add(catalogue.KeepDeletedVolumes)
-			l.status.DeletedVolumes = append(l.status.DeletedVolumes, DeletedVolume{v.Metadata.Name, claim.Namespace + "/" + claim.Name, node, v.Spec.Local.Path, until})
-		})
-	})
+	for _, v := range all {
+		node := v.Metadata.Annotations[catalogue.VolumeNode]
+		if node != "" && v.Status.Phase == "Released" && v.Spec.ReclaimPolicy == "Delete" && !v.Metadata.Deleting() {
+			until := v.Status.Since.Add(catalogue.KeepDeletedVolumes)
+			l.status.DeletedVolumes = append(l.status.DeletedVolumes, DeletedVolume{v.Name(), v.Claim(), node, v.Spec.Local.Path, until})
+		}
+	}
 	slices.SortFunc(l.status.DeletedVolumes, func(a, b DeletedVolume) int { return a.KeptUntil.Compare(b.KeptUntil) })
 }
 

@@ -440,7 +440,7 @@ func TestPlanNamesWhatTheBundleLacks(t *testing.T) {
 		c.Artifacts = b
 		_, err := all.Plan(c)
 		// That of the sample, the operator's, and those of add-ons and pools that the cluster does not have.
-		needed := !slices.Contains(append(catalogue.Artifacts(catalogue.Names()...), "agnhost", "muster-node", "muster-pools"), name) || name == "kube-network-policies"
+		needed := !slices.Contains(append(catalogue.Artifacts(catalogue.Names()...), "agnhost", "muster-node", "muster-pools", "muster-storage"), name) || name == "kube-network-policies"
 		if needed != (err != nil) || (needed && !strings.Contains(err.Error(), name)) {
 			t.Errorf("without %s: %v", name, err)
 		}

@@ -6,7 +6,9 @@
 // /etc/muster/inventory.yaml, /etc/muster/inventory-files.json, /etc/muster/backup-tokens,
 // /etc/muster/hosts/backup-replicas, /var/lib/muster-backup and /run/muster-backup. On the hosts with
 // replicas it owns muster-backup-replica.timer, muster-backup-replica.service,
-// /etc/muster/backup-replica.json and /var/lib/muster-backup-replica.
+// /etc/muster/backup-replica.json and /var/lib/muster-backup-replica. With the add-on local-path it also owns
+// muster-volumes.service, muster-volume-controller.service, /opt/muster/restic, /var/lib/muster-volume-backups,
+// /var/lib/muster-volume-work and /run/muster-volumes.
 package backup
 
 import (
@@ -146,7 +148,8 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 			plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(slices.Concat(programs.Stage, programs.Use, files), units.Backup().Step()), Needs: member},
 		)
 	}
-	return tasks, nil
+	volumes, err := p.volumes(c)
+	return append(tasks, volumes...), err
 }
 
 func files(c phases.Cluster, h inventory.Host, begin time.Duration) (step.List, error) {

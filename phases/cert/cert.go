@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
 	"github.com/muster-project/muster/internal/step/hoststep"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/preflight"
@@ -155,6 +156,9 @@ func leaves(c phases.Cluster, h inventory.Host) (step.List, error) {
 		trust(pki.Kubernetes)
 		trust(pki.KubeletServing)
 		steps = append(steps, c.Leaf(pki.Proxier(h.Name), ""), c.Leaf(pki.Flannel(h.Name), ""))
+		if units.Volumes().Wanted(c.Inventory) {
+			steps = append(steps, c.Leaf(pki.VolumeServer(h.Name), ""))
+		}
 	}
 	return steps, nil
 }
@@ -194,6 +198,9 @@ func controlPlane(c phases.Cluster, h inventory.Host) (step.List, error) {
 	}
 	if c.Network.CNI == inventory.UnderlayCNI {
 		steps = append(steps, hoststep.User{Name: templates.AddressesUser}, c.Leaf(pki.Addresses(), templates.AddressesUser))
+	}
+	if units.VolumeController().Wanted(c.Inventory) {
+		steps = append(steps, c.Leaf(pki.VolumeController(), ""))
 	}
 	return append(steps,
 		c.Leaf(pki.ControllerManager(), templates.ControllersUser), c.Leaf(pki.Scheduler(), templates.SchedulerUser),

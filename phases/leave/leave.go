@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
@@ -30,6 +31,12 @@ func Stop(host string) plan.Task {
 		return true
 	})
 	return plan.Task{Host: host, Phase: Phase, Part: "stop", Steps: steps}
+}
+
+// StopPods ends the kubelet of a node and its pods, as a power cut would.
+func StopPods(host string) plan.Task {
+	steps := step.List{hoststep.Stopped{Unit: templates.KubeletService}, step.EndProcesses{Groups: []string{units.KubeletGroup}}}
+	return plan.Task{Host: host, Phase: Phase, Part: "pods", Steps: steps}
 }
 
 // StopServers ends everything on a control plane that writes to etcd, which goes on.

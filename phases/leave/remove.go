@@ -3,6 +3,7 @@
 package leave
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/step/etcdstep"
 	"github.com/muster-project/muster/internal/step/hoststep"
 	"github.com/muster-project/muster/internal/step/manifeststep"
+	"github.com/muster-project/muster/internal/step/volumestep"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
@@ -43,6 +45,10 @@ type Host struct {
 	Returns    bool
 	UID        string // of its Node; empty is any
 	Revocation pki.Revocation
+	// Saved are the PersistentVolumes on it that are moved, or restored if it is dead, with the times of their backups.
+	Saved map[string]time.Time
+	// Keeper is set if it keeps backups of volumes.
+	Keeper bool
 }
 
 // maybeMember reports whether the host may run a member of etcd.
@@ -61,6 +67,7 @@ func Remove(c phases.Cluster, hosts []Host, d Drain) ([]plan.Task, error) {
 		if !d.DeleteLocalData && (h.Dead || !h.Stopped) {
 			r.checked = append(r.checked, h.Name)
 		}
+		r.leaving, r.saved = append(r.leaving, h.Name), append(r.saved, slices.Sorted(maps.Keys(h.Saved))...)
 	}
 	for _, h := range hosts { // of all, or pods would move from one to the next
 		if !h.Dead {
@@ -83,6 +90,8 @@ type removal struct {
 	cluster phases.Cluster
 	drain   Drain
 	checked []string // hosts that must have no volumes: none is changed unless all may leave
+	leaving []string
+	saved   []string // PersistentVolumes that are not lost with their hosts
 	cordons step.List
 	tasks   []plan.Task
 	nodes   []plan.ID // the last task of each host
@@ -105,14 +114,18 @@ func (r *removal) host(h Host) error {
 	}
 	api, as := r.cluster.ControlPlane().Name, r.cluster.AsAdmin()
 	if len(r.checked) > 0 {
-		add(api, "volumes", step.List{manifeststep.NoLocalVolumes{As: as, Nodes: r.checked}})
+		add(api, "volumes", step.List{manifeststep.NoLocalVolumes{As: as, Nodes: r.checked, Except: r.saved}})
 	}
 	if h.maybeMember() {
 		add(r.memberHost(), "quorum", step.List{etcdstep.MemberAbsent{Member: h.Name, WhatIf: true}}, r.member...)
 	}
+	if !h.Dead && !h.Stopped && (len(h.Saved) > 0 || h.Keeper) {
+		move := volumestep.Evacuated{As: as, Node: h.Name, Volumes: slices.Sorted(maps.Keys(h.Saved)), Leaving: r.leaving, Timeout: r.drain.Timeout}
+		add(api, "move", append(slices.Clip(r.cordons), move))
+	}
 	switch {
 	case h.Dead || h.Stopped:
-		add(api, "off", outOfService(as, h.Name))
+		add(api, "off", append(outOfService(as, h.Name), r.holdVolumes(h)...))
 	case r.drain.Timeout > 0:
 		add(api, "drain", append(slices.Clip(r.cordons), apistep.Drain{
 			As: as, Node: h.Name, Timeout: r.drain.Timeout, DeleteLocalData: r.drain.DeleteLocalData, DeleteUnmanaged: r.drain.DeleteUnmanaged,
@@ -131,24 +144,47 @@ func (r *removal) host(h Host) error {
 	case !h.Dead:
 		add(h.Name, "", Steps())
 	}
-	gone := slices.Concat(revocation, step.List{apistep.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}})
+	add(api, "node", slices.Concat(revocation, r.deleteNode(h)))
+	r.tasks[len(r.tasks)-1].Kind = plan.DeleteNode
+	r.nodes = append(r.nodes, before...)
+	return nil
+}
+
+// deleteNode returns the steps that take a host out of the API.
+func (r *removal) deleteNode(h Host) step.List {
+	as := r.cluster.AsAdmin()
+	gone := step.List{apistep.NodeAbsent{As: as, Node: h.Name, UID: h.UID, Timeout: nodeTimeout}}
 	if r.drain.DeleteLocalData {
 		gone = append(gone, manifeststep.NoAddonClaims{As: as, Node: h.Name, Timeout: nodeTimeout})
 	}
 	if !h.Returns {
 		gone = append(gone, apistep.Entries{As: as, Path: kube.SystemConfigMaps, Name: kube.HostsConfigMap, Drop: []string{h.Name}})
 	}
-	add(api, "node", gone)
-	r.tasks[len(r.tasks)-1].Kind = plan.DeleteNode
-	r.nodes = append(r.nodes, before...)
-	return nil
+	return gone
+}
+
+// holdVolumes follows the check that the machine is off.
+func (r *removal) holdVolumes(h Host) step.List {
+	if !h.Dead || len(h.Saved) == 0 {
+		return nil
+	}
+	return step.List{volumestep.Held{As: r.cluster.AsAdmin(), Nodes: []string{h.Name}, Volumes: h.Saved, Return: h.Replaced}}
+}
+
+// AwaitVolumes returns a task that waits, after some others, until the volumes of dead hosts are restored.
+func AwaitVolumes(c phases.Cluster, hosts []string, after []plan.Task) plan.Task {
+	t := plan.Task{Host: c.ControlPlane().Name, Phase: "volumes", Part: "restore", Steps: step.List{volumestep.Restored{As: c.AsAdmin(), Nodes: hosts}}}
+	for _, other := range after {
+		t.Needs = append(t.Needs, other.ID())
+	}
+	return t
 }
 
 // stopServers ends the programs that use the host's member of etcd, before it leaves:
 // the API server ends its requests first, and clients go to the others.
 func stopServers() step.List {
 	var steps step.List
-	for _, s := range []units.Service{units.VIP(), units.Addresses(), units.Approver(), units.Scheduler(), units.ControllerManager(), units.APIServer()} {
+	for _, s := range []units.Service{units.VIP(), units.Addresses(), units.VolumeController(), units.Approver(), units.Scheduler(), units.ControllerManager(), units.APIServer()} {
 		steps = append(steps, hoststep.Stopped{Unit: s.Unit})
 	}
 	return steps

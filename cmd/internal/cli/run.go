@@ -103,7 +103,7 @@ func newRootCommand(s console.Streams) *cobra.Command {
 	console.AddGroup(root, console.Changing, clustercmd.NewInitCommand(), clustercmd.NewApplyCommand(), clustercmd.NewUpgradeCommand(), clustercmd.NewRollbackCommand())
 	console.AddGroup(root, "Commands for maintenance and recovery:", maintenanceCommands()...)
 	console.AddGroup(root, console.Reading, statuscmd.NewCheckCommand(), clustercmd.NewPlanCommand(), statuscmd.NewStatusCommand(), statuscmd.NewDriftCommand(), statuscmd.NewHistoryCommand(), fleetcmd.NewUICommand())
-	console.AddGroup(root, console.Managing, backupcmd.NewBackupCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
+	console.AddGroup(root, console.Managing, backupcmd.NewBackupCommand(), backupcmd.NewVolumesCommand(), accesscmd.NewCertsCommand(), etcdcmd.NewEtcdCommand(), fleetcmd.NewFleetCommand())
 	console.AddGroup(root, console.Local, inventorycmd.NewInventoryCommand(), addonscmd.NewAddonsCommand(), accesscmd.NewKubeconfigCommand(), bundlecmd.NewBundleCommand(), labcmd.NewLabCommand(), bundlecmd.NewVerifyCommand(), newVersionCommand())
 	root.SetHelpCommand(newHelpCommand())
 	lists := addOccasional(root, "More commands for hosts and the cluster:", clusterCommands()) + "\n\n" +

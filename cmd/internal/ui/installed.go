@@ -86,6 +86,29 @@ func backupsPage(r *request) {
 		}
 		r.table(s, "Backup, Test, Created, On, Size, Kubernetes, Revision, Problem", rows, found.warn(s, "There is no backup yet: `muster backup create` creates one."))
 	})
+	status().show(r, "Volumes", func(s *section, st cluster.Status) {
+		var rows [][]cell
+		for _, v := range st.Volumes {
+			state, created := is(good, "protected"), ""
+			if !v.Backup.IsZero() {
+				created = ago(v.Backup, s.at)
+			}
+			switch {
+			case v.OptedOut:
+				state = text("needs no backups")
+			case v.Unprotected != "" || v.Backup.IsZero():
+				state = is(bad, "not protected")
+			case len(v.Problems) > 0:
+				state = is(bad, "failing")
+			}
+			problem := strings.Join(v.Problems, "; ")
+			if !v.OptedOut {
+				problem = cmp.Or(v.Unprotected, problem)
+			}
+			rows = append(rows, []cell{text(v.Claim), state, text(created), text(v.Node), text(v.Keeper), prose(problem)})
+		}
+		r.table(s, "Claim, State, Backup, Node, Kept on, Problem", rows, "There is no volume.")
+	})
 }
 
 func certificatesPage(r *request) {

@@ -44,7 +44,7 @@ var (
 		Root:     roots,
 		Suspect:  suspects,
 		Traffic:  traffic,
-		Aside:    {WorkloadNotReady, BackupFails, Renewal, CertificatesEnd, VersionSkew, NodeUnlisted, APICutOff, PoolStuck, PoolsPaused},
+		Aside:    {WorkloadNotReady, BackupFails, VolumeBackup, VolumeLost, Renewal, CertificatesEnd, VersionSkew, NodeUnlisted, APICutOff, PoolStuck, PoolsPaused},
 		Harmless: {DNSUpstream, AddonDown, ApplyFails, QuorumDown, WorkersClosed, PoolStrays, PoliciesIgnored},
 		Intended: {NodeCordoned, OtherRelease, OtherVersion, PodsUntested, WorkUntested, KubeletUntested},
 	}

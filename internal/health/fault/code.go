@@ -32,6 +32,8 @@ const (
 	EtcdMember        Code = "etcd-member"
 	EtcdFull          Code = "etcd-full"
 	BackupFails       Code = "backup-fails"
+	VolumeBackup      Code = "volume-backup"
+	VolumeLost        Code = "volume-lost"
 	APIChecks         Code = "api-checks"
 	WritesFail        Code = "writes-fail"
 	WebhookDown       Code = "webhook-down"

@@ -66,7 +66,9 @@ var jobs = map[string]job{
 	templates.ProxierService:           {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
 	templates.KubeProxyService:         {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
 	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies are not enforced here", fault: fault.AddonDown},
-	templates.SignerService:            {try: signs, failure: "it does not answer"},
+	templates.VolumesService:           {try: greets(templates.VolumesPort), failure: "muster-volumes accepts no connection", fault: fault.VolumeBackup},
+	templates.VolumeControllerService:  {try: reads(as("volume-controller"), kube.Volumes+"?limit=1"), failure: "muster-volume-controller cannot read the volumes", fault: fault.VolumeBackup},
+	templates.SignerService:            {try: greets(templates.SignerPort), failure: "it does not answer"},
 	workerpool.Unit:                    {try: runsPools, failure: "it does not keep the pools at their size"},
 	templates.RenewTimer:               {try: reachesSigner, failure: "this host will not be able to renew its certificates", fault: fault.Renewal},
 }
@@ -224,13 +226,16 @@ func forSigner(h *host.Host) *tls.Config {
 	return config
 }
 
-func signs(ctx context.Context, h *host.Host) error {
-	first, _, _ := strings.Cut(field(h, facts.ClusterFile, "address"), ",")
-	own, err := netip.ParseAddr(first)
-	if err != nil {
-		return fmt.Errorf("read the host's address in %s: %w", facts.ClusterFile, err)
+// greets completes a TLS handshake with a port of the host's own address.
+func greets(port uint16) attempt {
+	return func(ctx context.Context, h *host.Host) error {
+		first, _, _ := strings.Cut(field(h, facts.ClusterFile, "address"), ",")
+		own, err := netip.ParseAddr(first)
+		if err != nil {
+			return fmt.Errorf("read the host's address in %s: %w", facts.ClusterFile, err)
+		}
+		return handshake(ctx, h, netip.AddrPortFrom(own, port), forSigner(h))
 	}
-	return handshake(ctx, h, netip.AddrPortFrom(own, templates.SignerPort), forSigner(h))
 }
 
 // reachesSigner needs one control plane that would sign. Control planes sign their own certificates.

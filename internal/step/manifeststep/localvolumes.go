@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,8 @@ func listVolumes(ctx context.Context, h *host.Host, as kube.Credentials) ([]kube
 type NoLocalVolumes struct {
 	As    kube.Credentials
 	Nodes []string
+	// Except are PersistentVolumes that the plan moves or restores.
+	Except []string `json:",omitempty"`
 }
 
 var _ = step.Declare[NoLocalVolumes]("local-volumes", step.Stays)
@@ -53,7 +56,7 @@ func (n NoLocalVolumes) Do(ctx context.Context, h *host.Host) error {
 
 // Refusal returns an error that names those of a cluster's volumes which would be lost, or nil if there are none.
 func (n NoLocalVolumes) Refusal(all []kube.PinnedVolume) error {
-	lost := kube.LocalVolumes(all, n.Nodes)
+	lost := slices.DeleteFunc(kube.LocalVolumes(all, n.Nodes), func(v kube.PinnedVolume) bool { return slices.Contains(n.Except, v.Name) })
 	if len(lost) == 0 {
 		return nil
 	}
@@ -61,7 +64,7 @@ func (n NoLocalVolumes) Refusal(all []kube.PinnedVolume) error {
 	for _, v := range lost {
 		names = append(names, v.String())
 	}
-	return fmt.Errorf("the cluster would lose %s: copy the data that you need (see `muster help volumes`), and run the command again with --delete-local-data", prose.ShortList(names))
+	return fmt.Errorf("the cluster would lose %s: copy the data that you need (see `muster help volumes-guide`), and run the command again with --delete-local-data", prose.ShortList(names))
 }
 
 // NoAddonClaims deletes the claims of add-ons whose local volumes were on a node that has left

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,8 @@ import (
 	"github.com/muster-project/muster/internal/cmdline"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/volumes"
+	"github.com/muster-project/muster/internal/volumes/mirror"
 )
 
 // NewBackupCommand returns the command backup.
@@ -33,7 +36,8 @@ func NewBackupCommand() *cobra.Command {
 		Use: "backup", Short: "List, create and download backups of the cluster",
 		Long: "List, create and download backups of the cluster.\n\n" +
 			"Every control plane creates backups automatically, as configured by `backup:` in the inventory. A backup contains the etcd database, the CA keys and the " +
-			"inventory. Each backup is encrypted, and is verified immediately by a test restore. Two other hosts keep replicas. `muster restore` restores the cluster from a backup.",
+			"inventory. Each backup is encrypted, and is verified immediately by a test restore. Two other hosts keep replicas. `muster restore` restores the cluster from a backup.\n\n" +
+			"Local volumes are backed up on the same schedule, and by `muster backup create`. `muster volumes list` shows their backups.",
 	}
 	console.AddGroup(cmd, console.Changing, newBackupCreateCommand())
 	console.AddGroup(cmd, console.Reading, NewBackupListCommand("list"), newBackupDownloadCommand())
@@ -139,13 +143,14 @@ func (o *backupCreateOptions) run(ctx context.Context, c *session.Session, _ []s
 		c.Warn(made.KeyWarning(keys))
 		return err
 	}
-	return errors.Join(err, download(ctx, c, made, o.to, keys))
+	return errors.Join(err, downloadVolumes(ctx, c, o.to, false), download(ctx, c, made, o.to, keys))
 }
 
 type backupDownloadOptions struct {
 	session.Flags
 	to       string
 	keyFiles []string
+	volumes  bool
 }
 
 func newBackupDownloadCommand() *cobra.Command {
@@ -159,6 +164,7 @@ func newBackupDownloadCommand() *cobra.Command {
 	o.Add(cmd)
 	session.AddKeys(cmd, &o.keyFiles)
 	cmd.Flags().StringVar(&o.to, "to", ".", "directory to download the backup to")
+	cmd.Flags().BoolVar(&o.volumes, "volumes", false, "also download the backups of the volumes, or what an earlier download lacks of them")
 	return cmd
 }
 
@@ -173,13 +179,28 @@ func (o *backupDownloadOptions) run(ctx context.Context, c *session.Session, arg
 	for _, b := range all {
 		named := len(args) > 0 && strings.TrimSuffix(args[0], ".backup") == strings.TrimSuffix(b.Backup.Name, ".backup")
 		if named || len(args) == 0 && b.Restorable && (!original || !b.IsReplica()) {
-			return download(ctx, c, b, o.to, keys)
+			return errors.Join(downloadVolumes(ctx, c, o.to, o.volumes), download(ctx, c, b, o.to, keys))
 		}
 	}
 	if len(args) > 0 {
 		return errors.Join(fmt.Errorf("no host has a backup %s: `muster backup list` lists them", args[0]), failed)
 	}
 	return errors.Join(errors.New("no host has a backup that can be restored: `muster backup create` creates one"), failed)
+}
+
+// downloadVolumes downloads the backups of the volumes, or else warns if nothing outside the cluster has them.
+func downloadVolumes(ctx context.Context, c *session.Session, dir string, wanted bool) error {
+	if wanted {
+		count, err := c.Backups().SaveVolumes(ctx, dir, func(progress string) { c.Notef("%s", progress) })
+		c.Say("The backups of %s are in %s.", prose.Plural(count, "volume"), filepath.Join(dir, mirror.Directory))
+		return err
+	}
+	if c.Backups().ManagesVolumes() && len(c.Inventory.Backup.Copies) == 0 {
+		if s, _ := volumes.ReadSurvey(c.Backups().Get(ctx)); len(s.Records) > 0 { // a download needs no API server
+			c.Warn("the file does not contain the local volumes: `muster backup download --volumes` saves their backups beside it")
+		}
+	}
+	return nil
 }
 
 // complete lists the backups of the control planes that answer soon. It asks for no password.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -23,8 +24,9 @@ import (
 
 type restoreOptions struct {
 	session.Flags
-	keys    []string
-	restore cluster.RestoreOptions
+	keys          []string
+	restore       cluster.RestoreOptions
+	namespace, as string
 }
 
 // NewRestoreCommand returns the command restore.
@@ -33,13 +35,14 @@ func NewRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "restore BACKUP",
 		Short:   "Restore the cluster from a backup",
-		Example: "muster restore demo.backup --dry-run",
+		Example: "muster restore demo.backup --dry-run\nmuster restore demo.backup --namespace shop",
 		Long: "Restore the cluster from a backup. Before it changes anything, muster reads the whole backup and refuses it if it is " +
 			"damaged. Then muster stops the control plane on all hosts, starts etcd and one API server from the backup, and joins " +
 			"the other hosts. Each host keeps its previous etcd data under another name.\n\n" +
 			"If you have no inventory file, the command only writes out the inventory from the backup. To restore on new machines, " +
 			"change the addresses in that file, keep the names and networks, and run the command again. muster refuses while the previous control plane still serves: to practice beside it, pass --drill.\n\n" +
-			"Writes made after the backup are lost. Pods on the existing hosts keep running if the backup contains them.",
+			"Writes made after the backup are lost. Pods on the existing hosts keep running if the backup contains them. The local volumes of new machines are restored from their newest backups.\n\n" +
+			"With --namespace, muster only creates the objects of that namespace that the cluster lacks, and restores their local volumes.",
 		SuggestFor:        []string{"recover"},
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.FixedCompletions([]string{"backup"}, cobra.ShellCompDirectiveFilterFileExt),
@@ -50,22 +53,40 @@ func NewRestoreCommand() *cobra.Command {
 	session.AddKeys(cmd, &o.keys)
 	cmd.Flags().BoolVar(&o.restore.Untested, "untested", false, "use a backup that failed its test")
 	cmd.Flags().BoolVar(&o.restore.Drill, "drill", false, "restore a copy on new machines while the cluster runs; takes its hosts, addresses and backup.copies out of the inventory file")
+	cmd.Flags().Func("namespace", "restore only this `namespace`, and set nothing else back", func(name string) error {
+		if o.namespace = name; name == "" { // as from a variable that is not set
+			return errors.New("it is empty")
+		}
+		return nil
+	})
+	cmd.Flags().StringVar(&o.as, "as", "", "with --namespace: restore it under this `name`, with its workloads stopped")
+	cmd.MarkFlagsMutuallyExclusive("namespace", "drill")
 	addUnverified(cmd, &o.restore.Unverified)
 	o.AddConsent(cmd)
 	return cmd
 }
 
 func (o *restoreOptions) run(ctx context.Context, s console.Streams, args []string) error {
+	if o.as != "" && o.namespace == "" {
+		return errors.New("--as needs --namespace")
+	}
 	archive, err := o.openBackup(ctx, args[0])
 	if err != nil {
 		return errors.Join(err, cluster.ErrNothingChanged)
 	}
 	defer archive.Close()
+	o.restore.Directory = filepath.Dir(args[0])
 	return askIfUnverified(ctx, s, o.Yes, &o.restore.Unverified, func() error { return o.use(ctx, s, archive) })
 }
 
 // use restores the backup, or writes its inventory if there is none.
 func (o *restoreOptions) use(ctx context.Context, s console.Streams, archive *backup.Archive) error {
+	if o.namespace != "" {
+		return o.With(ctx, s, session.Changes, func(c *session.Session) error {
+			r, err := c.RestoreNamespace(ctx, archive, o.namespace, o.as, o.restore)
+			return c.ReportLoss(r, nil, err)
+		})
+	}
 	if _, err := os.Lstat(o.File); errors.Is(err, fs.ErrNotExist) && !o.DryRun {
 		return cluster.ExtractInventory(archive, o.File, o.restore, progress.NewReporter(ctx, s, o.Output).Event)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/backups"
 	"github.com/muster-project/muster/internal/system/atomicfile"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -100,12 +101,17 @@ type standbyStatus struct {
 	Staged   bool             `json:"staged"`
 	Problems []string         `json:"problems"`
 	Hosts    []backups.Copies `json:"hosts"`
+	// Volumes are those whose backups are there.
+	Volumes []volumes.Catalog `json:"volumes,omitempty"`
 }
 
 func printStandby(ctx context.Context, c *session.Session, output console.Format) error {
 	hosts, _ := c.Backups().Copies(ctx) // each host has its own problem
 	missing := c.CheckStandby(ctx)
 	st := judgeStandby(c.Inventory, c.File, hosts, missing, time.Now())
+	for _, v := range c.Backups().StandbyVolumes(ctx) {
+		st.Volumes = append(st.Volumes, v.Catalog)
+	}
 	var err error
 	if output.Structured() {
 		err = console.Encode(c.Out, output, st)
@@ -174,6 +180,11 @@ func printStandbyText(out io.Writer, st standbyStatus, now time.Time) error {
 	}
 	t.Render()
 	below := "\n"
+	for _, v := range st.Volumes {
+		if age := (backups.SavedVolume{Catalog: v}).DescribeAge(now); age != "" {
+			below += prose.Wrap("", "It has the volume "+age+".")
+		}
+	}
 	if st.Staged {
 		below += "All binaries and images are there.\n"
 	}

@@ -32,6 +32,7 @@ func NewRemoveCommand() *cobra.Command {
 		Example: "muster remove w-2\nmuster remove --dead cp-3",
 		Long: "Drain the named hosts and remove them from the cluster. The drain respects PodDisruptionBudgets. muster then returns the hosts to their state " +
 			"before the install, deletes their Nodes and etcd members, and configures the API servers to reject their certificates.\n\n" +
+			"Local volumes are moved to other nodes first. With --dead, they are restored there from their newest backups.\n\n" +
 			"If a pod cannot be evicted in time, muster reports the pod and leaves its host in the " +
 			"cluster. muster does not remove a host that etcd needs for quorum.\n\n" +
 			"Use --dead for a machine that is permanently lost, even if it is no longer in the inventory. The machine " +
@@ -141,7 +142,7 @@ func NewReplaceCommand() *cobra.Command {
 		Short:   "Replace a dead host",
 		Example: "muster replace cp-2",
 		Long: "Replace a dead host with a new machine that has the same name and address. muster deletes the old machine's Node and etcd member, configures " +
-			"the API servers to reject its certificates, and installs the new machine. The old machine must be powered off.\n\n" +
+			"the API servers to reject its certificates, and installs the new machine. Its local volumes are restored from their newest backups. The old machine must be powered off.\n\n" +
 			"The new machine has a different SSH host key. muster refuses to connect until you remove the " +
 			"old key from known_hosts, and prints the command that removes it.",
 		Args: cobra.ExactArgs(1),
@@ -149,7 +150,7 @@ func NewReplaceCommand() *cobra.Command {
 	}
 	o.AddRun(cmd)
 	o.AddConsent(cmd)
-	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local volumes")
+	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local volumes without a backup")
 	return cmd
 }
 

@@ -33,7 +33,7 @@ func NewResetCommand() *cobra.Command {
 		Long: "Delete the cluster, with all its workloads and data. On each host, muster reverts the changes that it has " +
 			"recorded, and compares the result with the host's state before the install.\n\n" +
 			"First, muster creates a backup and downloads it to this computer along with the existing backups, so that `muster restore` can " +
-			"restore the cluster. Backups do not include the contents of volumes. If muster cannot save and decrypt a backup, it stops " +
+			"restore the cluster. That includes the local volumes that have backups, unless you pass --delete-local-data. If muster cannot save and decrypt a backup, it stops " +
 			"before it changes a host, unless you pass --delete-backups.\n\n" +
 			"If you name hosts, only those hosts are reset, and the rest of the cluster keeps running. Their pods are stopped without a drain. " +
 			"A host with local volumes needs --delete-local-data. To drain the hosts first, use `muster remove` instead. Afterwards, delete the hosts from the inventory.",
@@ -42,7 +42,7 @@ func NewResetCommand() *cobra.Command {
 	o.Add(cmd)
 	cmd.Flags().StringVar(&o.reset.Kubeconfig.Path, "kubeconfig", "", "kubeconfig file to remove the cluster from (default: the file that kubectl uses)")
 	cmd.Flags().BoolVar(&o.reset.DeleteBackups, "delete-backups", false, "save no backup on this computer: the reset cannot be undone")
-	cmd.Flags().BoolVar(&o.drain.DeleteLocalData, "delete-local-data", false, "reset the named hosts even if they have local volumes; their data is lost")
+	cmd.Flags().BoolVar(&o.drain.DeleteLocalData, "delete-local-data", false, "do not save local volumes, and reset named hosts that have some; their data is lost")
 	session.AddKeys(cmd, &o.keys)
 	o.AddLoss(cmd)
 	return cmd
@@ -56,7 +56,7 @@ func (o *resetOptions) run(ctx context.Context, c *session.Session, hosts []stri
 	if err != nil {
 		return err
 	}
-	o.reset.Keys = keys
+	o.reset.Keys, o.reset.DeleteVolumes = keys, o.drain.DeleteLocalData
 	r, saved, err := c.Reset(ctx, o.reset)
 	if printLeaving(c, r); len(saved) > 0 && len(r.Report.Tasks) > 0 {
 		fmt.Fprintf(c.People, "To restore the cluster:\n  muster restore -f %s %s\n", cmdline.Quote(c.File), cmdline.Quote(saved[0].Path))

@@ -72,7 +72,7 @@ func AddBundle(cmd *cobra.Command, dir *string) {
 // AddDrain adds the flags of a command that evicts pods.
 func AddDrain(cmd *cobra.Command, drain *leave.Drain) {
 	cmd.Flags().DurationVar(&drain.Timeout, "timeout", cluster.DefaultDrainTimeout, "how long to wait for a node to drain")
-	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "also evict pods with emptyDir volumes, and remove hosts with local volumes; their data is lost")
+	cmd.Flags().BoolVar(&drain.DeleteLocalData, "delete-local-data", false, "also evict pods with emptyDir volumes, and remove hosts with local volumes that cannot be moved or restored; their data is lost")
 	cmd.Flags().BoolVar(&drain.DeleteUnmanaged, "delete-unmanaged", false, "also evict pods that have no controller to recreate them")
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/render"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/backups"
+	"github.com/muster-project/muster/internal/health"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/text/screen"
@@ -114,6 +115,9 @@ func printStatus(out io.Writer, st cluster.Status) error {
 		fmt.Fprintln(out)
 		printSizes(out, st.Pools)
 	}
+	if text := health.SummarizeVolumes(st.Volumes, time.Now()); text != "" {
+		fmt.Fprint(out, "\n"+prose.Wrap("", text))
+	}
 	_, err := io.WriteString(out, deletedVolumes(st)+render.Issues(st.Issues()))
 	return err
 }
@@ -127,7 +131,7 @@ func deletedVolumes(st cluster.Status) string {
 	for _, v := range st.DeletedVolumes {
 		claims = append(claims, fmt.Sprintf("%s on %s until %s", v.FormerClaim, v.Node, v.KeptUntil.UTC().Format(time.DateOnly)))
 	}
-	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help volumes deleted-volumes`.", prose.Plural(len(claims), "deleted claim"), prose.ShortList(claims))
+	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help volumes-guide deleted-volumes`.", prose.Plural(len(claims), "deleted or replaced volume"), prose.ShortList(claims))
 	return "\n" + prose.Wrap("", text)
 }
 
