@@ -137,9 +137,9 @@ e2e: tools apiserver oracle ## the real API server, the oracles, and the life of
 	$(GO) run ./e2e/verify -results $(BIN)/verify/e2e.csv $(if $(MUSTER_E2E_ALL),-release,-run '^Test(Life|ShortCampaign|ProxierOnRealKernel)$$')
 
 .PHONY: apiserver
-apiserver: $(BIN)/muster ## steps against the bundle's API server, as plain processes; needs no root
+apiserver: $(BIN)/muster ## steps against the bundle's API server, as plain processes; only the tests of volumes need root
 	$(BIN)/muster bundle build
-	$(BIN)/muster bundle build --only helm
+	$(BIN)/muster bundle build --only helm,restic
 	$(GOTEST) -vet=off -tags grpcnotrace,apiserver -count 1 ./e2e/apiserver
 
 .PHONY: certify
@@ -185,12 +185,13 @@ takeover: tools ## take over from a real kube-proxy: compiles it
 	$(GO) test -tags grpcnotrace,vm,peers -count 1 -timeout 1h -v -run Takeover ./e2e/kernel
 
 .PHONY: bench
-bench: NEEDS = lab bundle ansible
+bench: NEEDS = lab bundle ansible scenarios
 bench: tools $(BIN)/muster ## the numbers of docs/development/benchmarks.md
 	$(GO) run ./e2e/bench -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/outages -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/upgrade -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/daily -out docs/development/benchmarks.md
+	$(GO) run ./e2e/bench/move -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/pools -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --growth --out docs/development/benchmarks.md

@@ -178,7 +178,7 @@ func (u *user) addonsOff(t *testing.T) {
 	u.applyNothing(t, "cp-1", "w-1")
 }
 
-// TestAddonLosesItsVolume replaces the machine with the volume of an add-on, which then starts with an empty one.
+// TestAddonLosesItsVolume replaces the machine with the volume of an add-on. That is restored, or starts empty if it has no backups.
 //
 //verify:uses internal/bundle/modules/local-path-provisioner internal/bundle/modules/distribution
 func TestAddonLosesItsVolume(t *testing.T) {
@@ -187,9 +187,13 @@ func TestAddonLosesItsVolume(t *testing.T) {
 	u.muster(t, "addons", "enable", "local-path", "registry")
 	u.muster(t, "bundle", "build")
 	u.muster(t, "apply")
-	if err := errors.Join(u.lab.Erase(t.Context(), "w-1"), u.lab.Start(t.Context(), "w-1")); err != nil {
-		t.Fatal(err)
-	}
+	u.on(t, "w-1", "touch $(echo /var/lib/muster-volumes/*registry)/mark")
+	u.muster(t, "backup", "create")
+	must(t, errors.Join(u.lab.Erase(t.Context(), "w-1"), u.lab.Start(t.Context(), "w-1")))
+	t.Log(u.muster(t, "replace", "w-1", "--yes"))
+	u.on(t, "w-1", "test -e /var/lib/muster-volumes/*registry*/mark")
+	u.kubectl(t, "annotate", "-n", "kube-system", "pvc/registry", "muster/backup-every=never")
+	must(t, errors.Join(u.lab.Erase(t.Context(), "w-1"), u.lab.Start(t.Context(), "w-1")))
 	u.refused(t, "the volume kube-system/registry (20Gi) on w-1", "replace", "w-1")
 	t.Log(u.muster(t, "replace", "w-1", "--delete-local-data"))
 	t.Log(u.muster(t, "apply"))

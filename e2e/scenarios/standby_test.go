@@ -5,16 +5,21 @@
 package scenarios
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/internal/lab"
 )
 
 // TestStandby has a drill, loses a site, continues the cluster at another one, and returns it without
 // loss. Each site is one machine.
+//
+//verify:uses internal/bundle/modules/local-path-provisioner internal/bundle/modules/restic
 func TestStandby(t *testing.T) {
 	roles := []string{"control-plane", "etcd", "worker"}
 	u := newUser(t, lab.Spec{Name: "e2e-standby", Machines: []lab.Machine{
@@ -22,9 +27,13 @@ func TestStandby(t *testing.T) {
 	}})
 	u.nameDemo(t)
 	bare := u.states(t, "cp-2")
+	u.muster(t, "bundle", "build", "--addons", "local-path")
+	u.edit(t, "\nhosts:", "\naddons: {local-path: {}}\nhosts:")
 	second := u.secondSite(t)
 	t.Log(u.muster(t, "init"))
 	u.muster(t, "sample")
+	u.kubectl(t, "create", "-f", u.fileWith(t, fmt.Sprintf(notes, u.kubectl(t, "get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}"))))
+	u.note(t, "before")
 	u.kubectl(t, "create", "configmap", "before", "--from-literal=text=1")
 	u.muster(t, "backup", "create")
 	u.follow(t, "disaster-recovery.md", "Set it up", func(r *runbook) {
@@ -36,6 +45,25 @@ func TestStandby(t *testing.T) {
 	u.follow(t, "disaster-recovery.md", "A drill", drill)
 	u.follow(t, "disaster-recovery.md", "The primary site is lost", func(r *runbook) { failOver(r, second) })
 	u.follow(t, "disaster-recovery.md", "Fail back to the primary site", func(r *runbook) { switchBack(r, second, bare["cp-2"]) })
+}
+
+// notes is a pod with a local volume.
+const notes = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: notes}, spec: {selector: {matchLabels: {app: notes}},
+  template: {metadata: {labels: {app: notes}}, spec: {terminationGracePeriodSeconds: 1,
+    containers: [{name: notes, image: %q, command: [sleep, 1d], securityContext: {runAsUser: 0}, volumeMounts: [{name: data, mountPath: /data}]}]}},
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}`
+
+// note adds a word to the volume of notes, and returns all that it has.
+func (u *user) note(t *testing.T, word string) (all string) {
+	t.Helper()
+	eventually(t, 4*time.Minute, "the pod with the volume runs", func() error {
+		r := u.run(t, "kubectl", "", "exec", "notes-0", "--", "sh", "-c", "echo "+word+" >> /data/notes && cat /data/notes")
+		if all = strings.Join(strings.Fields(r.stdout), " "); r.code != 0 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	return all
 }
 
 func drill(r *runbook) {
@@ -55,9 +83,13 @@ func drill(r *runbook) {
 
 func failOver(r *runbook, second string) {
 	r.kubectl(r.t, "create", "configmap", "lost", "--from-literal=text=1")
+	r.note(r.t, "lost")
 	must(r.t, r.lab.Kill(r.t.Context(), "cp-1"))
 	r.do("muster standby failover -f standby.yaml --yes")
 	r.continued(r.t, "cp-2", second, "configmap/before")
+	if got := r.note(r.t, "after"); got != "before after" {
+		r.t.Errorf("after the failover the volume has %q", got)
+	}
 	if found := r.kubectl(r.t, "get", "configmap", "lost", "--ignore-not-found"); found != "" {
 		r.t.Errorf("an object from after the backup exists: %s", found)
 	}
@@ -76,8 +108,12 @@ func switchBack(r *runbook, second, bare string) {
 	r.do("muster apply -f standby.yaml")
 	r.do("muster standby setup -f muster.yaml")
 	r.kubectl(r.t, "create", "configmap", "last", "--from-literal=text=1") // after the newest backup that the first site has
+	r.note(r.t, "last")
 	r.do("muster standby switchover -f muster.yaml --yes")
 	r.continued(r.t, "cp-1", r.inventory, "configmap/before", "configmap/after", "configmap/last")
+	if got := r.note(r.t, "back"); got != "before after last back" {
+		r.t.Errorf("after the switchover the volume has %q", got)
+	}
 	if left := r.on(r.t, "cp-2", running); left != "inactive\n0" {
 		r.t.Errorf("at the other site there is %q", left)
 	}

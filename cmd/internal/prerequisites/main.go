@@ -21,8 +21,8 @@ import (
 var groups = map[string][]string{
 	// Unit tests log in to OpenSSH's server, compare with Ansible, download with curl, and cut networks.
 	"unit": {"ansible-core", "curl", "e2fsprogs", "fish", "git", "iproute2", "nftables", "openssh-client", "openssh-server", "sudo", "tcsh"},
-	// Scenarios have a router with BGP, the network of a cloud, and Let's Encrypt's server for tests. One unpacks a backup by hand.
-	"scenarios": {"age", "bird2", "git", "nftables", "pebble", "zstd"},
+	// Scenarios have a router with BGP, the network of a cloud, and Let's Encrypt's server for tests. One unpacks a backup by hand, and one runs databases, whose move a benchmark compares with rsync.
+	"scenarios": {"age", "bird2", "git", "nftables", "pebble", "postgresql", "rsync", "sqlite3", "zstd"},
 	// The images of containerd's tests are busybox, and the tests inspect processes.
 	"containers": {"busybox-static", "criu", "iptables", "lsof", "procps", "strace", "xfsprogs"},
 	"ansible":    {"ansible-core"},
