@@ -154,8 +154,9 @@ func TestFaults(t *testing.T) {
 			if f == nil || string(f.Fault) != r.fault || !strings.Contains(strings.Join(f.Evidence, "\n"), r.evidence) {
 				t.Fatalf("found %+v, want %s with %q", f, r.fault, r.evidence)
 			}
-			// Ports and folders differ from run to run.
-			f.Says = strings.ReplaceAll(f.Says, strings.TrimPrefix(w.as.Server, "https://"), "192.0.2.11:6443")
+			// The page shows the addresses and years of a real cluster, in place of those of the mocks.
+			f.Says = strings.NewReplacer(strings.TrimPrefix(w.as.Server, "https://"), "192.0.2.11:6443", "127.0.0.1:1/", "127.0.0.1:10248/healthz",
+				"127.0.0.1:1:", "10.96.0.10:53:", "1969-", "2020-", "1970-", "2027-").Replace(f.Says)
 			if said[r.fault] == nil {
 				said[r.fault] = f
 			}
