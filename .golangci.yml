@@ -39,7 +39,7 @@ linters:
             - pkg: github.com/mdlayher/netlink
               desc: the proxier talks to the kernel in proxier/kernel and takeover only, the agent in its reconciler
         client-go:
-          files: ["$all", "!$test", "!**/proxier/daemon/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/bench/hollow/*.go", "!**/e2e/outage/*.go"]
+          files: ["$all", "!$test", "!**/proxier/daemon/*.go", "!**/e2e/bench/proxier/*.go", "!**/e2e/bench/addons/*.go", "!**/e2e/bench/labcluster/*.go", "!**/e2e/bench/hollow/*.go", "!**/e2e/bench/move/*.go", "!**/e2e/outage/*.go"]
           deny:
             - pkg: k8s.io/client-go
               desc: it makes programs slow to start; kube.API asks the API server

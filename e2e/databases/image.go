@@ -26,8 +26,12 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// Image is the name of the image.
-const Image = "shop/databases:1"
+// Image has both databases and a shell.
+type Image struct {
+	Name     string
+	Programs []string // more of this computer
+	Script   string   // that its containers run by default
+}
 
 // PostgresDir returns that of Debian's PostgreSQL on this computer.
 func PostgresDir() (string, error) {
@@ -38,13 +42,13 @@ func PostgresDir() (string, error) {
 	return filepath.Dir(filepath.Dir(found[len(found)-1])), nil
 }
 
-// WriteImage writes an archive with the image, which also has a shell and more programs of this computer.
-func WriteImage(ctx context.Context, archive string, more ...string) error {
+// Write writes an archive with the image.
+func (i Image) Write(ctx context.Context, archive string) error {
 	pg, err := PostgresDir()
 	if err != nil {
 		return err
 	}
-	files, err := listFiles(ctx, pg, more)
+	files, err := listFiles(ctx, pg, i.Programs)
 	if err != nil {
 		return err
 	}
@@ -52,15 +56,16 @@ func WriteImage(ctx context.Context, archive string, more ...string) error {
 	if err != nil {
 		return err
 	}
-	config := v1.Config{User: "65534:65534", Env: []string{"PATH=/bin:/usr/bin:" + pg + "/bin"}}
+	config := v1.Config{User: "65534:65534", Env: []string{"PATH=/bin:/usr/bin:" + pg + "/bin", "PGHOST=127.0.0.1"}, Cmd: []string{"sh", "-c", i.Script}}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: config})
 	if err == nil {
 		image, err = mutate.AppendLayers(image, layer)
 	}
-	if err != nil {
+	tag, invalid := name.NewTag(i.Name)
+	if err := errors.Join(err, invalid); err != nil {
 		return err
 	}
-	return tarball.WriteToFile(archive, name.MustParseReference(Image), image)
+	return tarball.WriteToFile(archive, tag, image)
 }
 
 func listFiles(ctx context.Context, pg string, more []string) ([]string, error) {

@@ -29,10 +29,10 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// TestPackage installs the deb on a machine without Go. From there it runs the commands of the tutorial, with
+// TestPackage installs the deb on a machine without Go. From there it installs a cluster with an ingress, with
 // the bundle from a mirror, and installs patch releases from a server that has the projects' addresses.
 //
-//verify:uses internal/bundle/modules/traefik docs/tutorial.md release
+//verify:uses internal/bundle/modules/traefik release
 func TestPackage(t *testing.T) {
 	const operator = "w-3"
 	u := newUser(t, lab.Spec{Name: "e2e-package", Machines: lab.Standard(1, 2, 1, 2048)})
@@ -66,8 +66,10 @@ func TestPackage(t *testing.T) {
 		zgrep -q 'PROJECT=VERSION' /usr/share/man/man1/muster-bundle-patch.1.gz
 		bash /usr/share/bash-completion/completions/muster
 		! command -v go`)
-	if out := run("export MUSTER_MIRROR=https://mirror.test\n" + tutorialCommands(t)); !regexp.MustCompile(`hello-\w+-\w+$`).MatchString(out) {
-		t.Fatal("the tutorial does not end with the name of a pod")
+	commands, err := os.ReadFile("testdata/first-cluster.sh")
+	must(t, err)
+	if out := run("export MUSTER_MIRROR=https://mirror.test\n" + string(commands)); !regexp.MustCompile(`hello-\w+-\w+$`).MatchString(out) {
+		t.Fatal("the output does not end with the name of a pod")
 	}
 
 	run("muster bundle patch containerd=" + next("containerd") + " runc=" + next("runc") + " kubernetes=" + next("kubernetes") + "\nmuster upgrade --yes " + next("kubernetes"))
@@ -89,17 +91,6 @@ func (u *user) script(t *testing.T, name string, args ...string) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", name, err, out)
 	}
-}
-
-func tutorialCommands(t *testing.T) string {
-	t.Helper()
-	page, err := os.ReadFile("../../docs/tutorial.md")
-	must(t, err)
-	var commands strings.Builder
-	for _, block := range regexp.MustCompile("(?s)```console\n(.*?)```").FindAllSubmatch(page, -1) {
-		commands.Write(block[1])
-	}
-	return strings.ReplaceAll(commands.String(), "10.0.0.", "10.77.0.")
 }
 
 func siteNames() []string { return []string{"mirror.test", "dl.k8s.io", "github.com"} }

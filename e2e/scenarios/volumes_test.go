@@ -72,7 +72,7 @@ func (u *user) volumeParts() []volumePart {
 
 func (u *user) installDatabases(t *testing.T) {
 	archive := filepath.Join(u.dir, "databases.tar")
-	must(t, databases.WriteImage(t.Context(), archive))
+	must(t, databases.Image{Name: "shop/databases:1"}.Write(t.Context(), archive))
 	u.muster(t, "bundle", "build", "--addons", "local-path")
 	u.muster(t, "bundle", "extract", "restic", "--to", u.dir)
 	u.edit(t, "\nhosts:", "\nimages: ["+archive+"]\nbackup: {keep: 60}\naddons: {local-path: {}}\nhosts:")

@@ -13,13 +13,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/muster-project/muster/e2e/bench/document"
 	"github.com/muster-project/muster/e2e/bench/labcluster"
@@ -28,6 +28,8 @@ import (
 	"github.com/muster-project/muster/internal/lab"
 	"github.com/muster-project/muster/internal/poll"
 )
+
+const namespace = "/api/v1/namespaces/default"
 
 //go:embed workload.yaml
 var workload []byte
@@ -77,19 +79,23 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 
 type bench struct {
 	*labcluster.Cluster
-	api *kubernetes.Clientset
+	api rest.Interface
 }
 
-func (b *bench) install(ctx context.Context) (err error) {
+func (b *bench) install(ctx context.Context) error {
 	archive, manifest := filepath.Join(filepath.Dir(b.Kubeconfig()), "image.tar"), filepath.Join(filepath.Dir(b.Kubeconfig()), "workload.yaml")
 	top := fmt.Sprintf("addons: {local-path: {}}\nimages: [%s]\nmanifests: [%s]", archive, manifest)
-	if err := errors.Join(databases.WriteImage(ctx, archive, "/usr/bin/rsync"), os.WriteFile(manifest, workload, 0o600), b.Configure(top, "")); err != nil {
+	image := databases.Image{Name: "shop/databases:1", Programs: []string{"/usr/bin/rsync"}}
+	if err := errors.Join(image.Write(ctx, archive), os.WriteFile(manifest, workload, 0o600), b.Configure(top, "")); err != nil {
 		return err
 	}
 	if _, err := b.Timed(ctx, "init"); err != nil {
 		return err
 	}
-	b.api, err = b.Client()
+	client, err := b.Client()
+	if err == nil {
+		b.api = client.CoreV1().RESTClient()
+	}
 	return err
 }
 
@@ -98,8 +104,8 @@ func (b *bench) acknowledged(ctx context.Context, since, after time.Time) (times
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	for poll.Sleep(ctx, 2*time.Second) {
-		options := &corev1.PodLogOptions{Timestamps: true, SinceTime: &metav1.Time{Time: since}}
-		log, _ := b.api.CoreV1().Pods("default").GetLogs("client", options).DoRaw(ctx) // its container may not have started
+		request := b.api.Get().AbsPath(namespace, "pods/client/log").Param("timestamps", "true").Param("sinceTime", since.UTC().Format(time.RFC3339))
+		log, _ := request.DoRaw(ctx) // its container may not have started
 		times = nil
 		for line := range strings.Lines(string(log)) {
 			stamp, _, _ := strings.Cut(line, " ")
@@ -120,8 +126,8 @@ func (b *bench) downtime(ctx context.Context, side func(ctx context.Context, fro
 	if err != nil {
 		return 0, err
 	}
-	pod, err := b.api.CoreV1().Pods("default").Get(ctx, "db-0", metav1.GetOptions{})
-	if err == nil {
+	var pod corev1.Pod
+	if err = b.api.Get().AbsPath(namespace, "pods/db-0").Do(ctx).Into(&pod); err == nil {
 		err = side(ctx, pod.Spec.NodeName, map[string]string{"w-1": "w-2", "w-2": "w-1"}[pod.Spec.NodeName])
 	}
 	if err == nil {
@@ -141,14 +147,11 @@ func (b *bench) move(ctx context.Context, _, to string) error {
 
 // rsync starts the database again with its old volume, which is quicker than any way to give it the copy.
 func (b *bench) rsync(ctx context.Context, from, to string) error {
-	claim, err := b.api.CoreV1().PersistentVolumeClaims("default").Get(ctx, "data-db-0", metav1.GetOptions{})
-	if err != nil {
+	var volumes corev1.PersistentVolumeList
+	if err := b.api.Get().Resource("persistentvolumes").Do(ctx).Into(&volumes); err != nil {
 		return err
 	}
-	volume, err := b.api.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-	if err != nil {
-		return err
-	}
+	volume := volumes.Items[slices.IndexFunc(volumes.Items, func(v corev1.PersistentVolume) bool { return v.Status.Phase == corev1.VolumeBound })]
 	address := map[string]string{"w-1": "10.77.0.21", "w-2": "10.77.0.22"}[to]
 	if _, err := b.Lab.Run(ctx, to, "rm -rf /var/lib/copy/*"); err != nil {
 		return err
@@ -156,16 +159,21 @@ func (b *bench) rsync(ctx context.Context, from, to string) error {
 	if err := b.scale(ctx, 0); err != nil {
 		return err
 	}
-	_, err = b.Timed(ctx, "kubectl", "exec", "-n", "kube-system", "rsync-"+from, "--", "rsync", "-aHS", "--numeric-ids", "--fsync", volume.Spec.Local.Path+"/", address+"::copy/")
+	const command = "nsenter --target $(pidof -s rsync) --mount --root /usr/bin/rsync -aHS --numeric-ids --fsync %s/ %s::copy/"
+	_, err := b.Lab.Run(ctx, from, fmt.Sprintf(command, volume.Spec.Local.Path, address))
 	return errors.Join(err, b.scale(ctx, 1))
 }
 
 // scale returns once the database has a number of pods.
-func (b *bench) scale(ctx context.Context, pods int32) error {
+func (b *bench) scale(ctx context.Context, pods int) error {
 	patch := fmt.Appendf(nil, `{"spec": {"replicas": %d}}`, pods)
+	if err := b.api.Patch(types.MergePatchType).AbsPath("/apis/apps/v1/namespaces/default/statefulsets/db").Body(patch).Do(ctx).Error(); err != nil {
+		return err
+	}
 	return poll.Until(ctx, func(ctx context.Context) (bool, error) {
-		set, err := b.api.AppsV1().StatefulSets("default").Patch(ctx, "db", types.MergePatchType, patch, metav1.PatchOptions{})
-		return err == nil && set.Status.Replicas == pods, err
+		var all corev1.PodList
+		err := b.api.Get().AbsPath(namespace, "pods").Param("labelSelector", "app=db").Do(ctx).Into(&all)
+		return len(all.Items) == pods, err
 	})
 }
 
