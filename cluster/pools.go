@@ -166,7 +166,7 @@ func (o ScaleOptions) validate(inv inventory.Inventory) error {
 		case !ok:
 			return fmt.Errorf("the inventory has no pool %q: its pools are %s", name, strings.Join(known, ", "))
 		case size < p.Min || size > p.Max:
-			return fmt.Errorf("pool %s can have %d to %d members: for %d, change min or max in the inventory, and run `muster apply` first", name, p.Min, p.Max, size)
+			return fmt.Errorf("pool %s can have %d to %d nodes: for %d, change min or max in the inventory, and run `muster apply` first", name, p.Min, p.Max, size)
 		}
 	}
 	return nil
@@ -218,8 +218,8 @@ func (s State) refuseAbandonedPools(inv inventory.Inventory) error {
 	for _, h := range inv.WithRole(inventory.ControlPlane) {
 		for _, name := range s.Facts[h.Name].Pools {
 			if _, ok := inv.Pool(name); !ok {
-				return &RefusedError{"pool " + name, "still has members, and the inventory does not have it: " +
-					"add it again with `min: 0` and `max: 0`, run `muster apply`, and wait until `muster scale` shows no members"}
+				return &RefusedError{"pool " + name, "still has nodes, and the inventory does not have it: " +
+					"add it again with `min: 0` and `max: 0`, run `muster apply`, and wait until `muster scale` shows no nodes"}
 			}
 		}
 	}
@@ -238,5 +238,5 @@ func (c *Cluster) leftByReset() string {
 	if len(left) == 0 {
 		return ""
 	}
-	return "\nThe machines of these pool members keep running, unless you scale their pools to 0 first: " + strings.Join(left, ", ") + "."
+	return "\nThe machines of these nodes of pools keep running, unless you scale their pools to 0 first: " + strings.Join(left, ", ") + "."
 }

@@ -34,7 +34,7 @@ func checkPools(r *reader, f file) {
 		checkSpares(r, p, used)
 	}
 	if members > maxMembers {
-		r.fault("pools", "lower max", "the pools could have %d members together, and the limit is %d", members, maxMembers)
+		r.fault("pools", "lower max", "the pools could have %d nodes together, and the limit is %d", members, maxMembers)
 	}
 }
 
@@ -59,7 +59,7 @@ func checkPool(r *reader, p poolText) {
 		r.fault(child(at, "max"), "lower it, or add machines", "max is %d, and machines has only %d", p.Max, len(p.Machines))
 	}
 	if p.template.Kubelet["providerID"] != nil {
-		r.fault(child(at, "kubelet")+".providerID", "remove it: the driver can report one for each machine", "all members would have the same providerID")
+		r.fault(child(at, "kubelet")+".providerID", "remove it: the driver can report one for each machine", "all nodes would have the same providerID")
 	}
 }
 

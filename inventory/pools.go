@@ -23,7 +23,7 @@ type Pool struct {
 	// A pool has either a Driver, which is a script, or spare Machines.
 	Driver   Attachment
 	Machines []SpareMachine
-	// ReplaceAfter is how long a member may be NotReady.
+	// ReplaceAfter is how long a node may be NotReady.
 	ReplaceAfter time.Duration
 	// Template has the settings of each member. It has neither a name nor an address.
 	Template Host
@@ -94,19 +94,19 @@ type poolText struct {
 
 func (p *poolText) keys() []key {
 	return slices.Concat([]key{
-		{"name", field(&p.Name, (*reader).label), "", "name of the pool, with which the names of its members begin; required"},
+		{"name", field(&p.Name, (*reader).label), "", "name of the pool, with which the names of its nodes begin; required"},
 		{"min", field(&p.Min, (*reader).count).as(p.Min), "0", "smallest size"},
 		{"max", field(&p.Max, (*reader).count).as(p.Max), "", "largest size; required"},
 		{"subnet", field(&p.Subnets, (*reader).subnets).shaped(textOrList).inOneLine(), "",
-			"CIDR that contains the addresses of all members, one of each IP family; required"},
+			"CIDR that contains the addresses of all nodes, one of each IP family; required"},
 		{"arch", choice(&p.Arch, "an architecture", "amd64", "arm64"), "amd64", "architecture of the machines"},
 		{"capacity", section("pools.capacity", &p.Capacity, (*reader).capacity), "", "size of one machine, which cluster-autoscaler needs while the pool is empty"},
 		{"driver", attached(&p.Driver, driverScript), "", "script that creates, lists and deletes machines (`muster help pool-drivers`)"},
 		{"machines", sections("pools.machines", &p.machines, each((*reader).spareMachine)), "", "spare machines, for a pool without a driver"},
-		{"replaceAfter", field(&p.ReplaceAfter, (*reader).seconds), "10m", "how long a member may be NotReady before it is replaced"},
-	}, p.template.placeKeys(), p.template.nodeKeys("each member"), []key{
+		{"replaceAfter", field(&p.ReplaceAfter, (*reader).seconds), "10m", "how long a node may be NotReady before it is replaced"},
+	}, p.template.placeKeys(), p.template.nodeKeys("each node"), []key{
 		{"ssh", section("ssh", &p.template.ssh, (*reader).commonSSH), "",
-			"SSH settings for the members; key is required, and the control planes get a copy of that key"},
+			"SSH settings for the nodes; key is required, and the control planes get a copy of that key"},
 	})
 }
 

@@ -34,7 +34,7 @@ func (s Sysctl) Settings() []Setting {
 	const (
 		bridged = "pods of one host communicate through a bridge, and replies must pass through IPVS; exists when br_netfilter is loaded"
 		inotify = "one instance per container log and per watcher in a pod: the kernel's default of 128 is enough for about forty pods"
-		kubelet = "the kubelet would set this itself, and a reset could not restore the former value (k8s.io/component-helpers/node/util/sysctl)"
+		kubelet = "the kubelet would set this itself, and a reset could not restore the previous value (k8s.io/component-helpers/node/util/sysctl)"
 	)
 	settings := []Setting{{Key: "net.ipv4.ip_forward", Value: "1", Why: "pods are routed"}}
 	if s.IPv6 {

@@ -28,19 +28,19 @@ func (l *look) addPools(ctx context.Context) {
 	}
 	l.status.Pools = records.Status(l.cluster.Inventory)
 	if records.Paused != "" {
-		on.found(diagnose.About("", fault.PoolsPaused, "the pools are paused, and their members were not tested: "+records.Paused))
+		on.found(diagnose.About("", fault.PoolsPaused, "the pools are paused, and their nodes were not tested: "+records.Paused))
 		return
 	}
 	for _, p := range l.status.Pools {
 		if len(p.Problems) > 0 {
-			says := fmt.Sprintf("pool %s, with size %d and %s, has a problem", p.Name, p.Size, prose.Plural(p.Ready, "ready member"))
+			says := fmt.Sprintf("pool %s, with size %d and %s, has a problem", p.Name, p.Size, prose.Plural(p.Ready, "ready node"))
 			on.found(diagnose.About(p.Name, fault.PoolStuck, says, prose.FirstLines(p.Problems, 5)...))
 		}
 		if p.Unapplied {
 			on.found(diagnose.About(workerpool.Unit, fault.Drift, "pool "+p.Name+" does not run with the min and max of the inventory"))
 		}
 		if p.Strays != "" {
-			on.found(diagnose.About(p.Name, fault.PoolStrays, "the driver of pool "+p.Name+" lists machines that are not members: "+p.Strays))
+			on.found(diagnose.About(p.Name, fault.PoolStrays, "the driver of pool "+p.Name+" lists machines that are not its nodes: "+p.Strays))
 		}
 	}
 }

@@ -192,7 +192,7 @@ func (c Change) difference() string {
 		return text + "(files that the inventory refers to differ)\n"
 	}
 	if c.Name == workerpool.RevisionPath {
-		return text + "(the inventory or the programs for new members differ)\n"
+		return text + "(the inventory or the binaries for new nodes differ)\n"
 	}
 	_, before := c.texts(c.before)
 	_, after := c.texts(c.after)

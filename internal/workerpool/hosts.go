@@ -74,7 +74,7 @@ func (all Records) Extend(inv inventory.Inventory, chosen func(Member) bool) (in
 				err = errors.New("a host of the inventory has the same name or address")
 			}
 			if err != nil {
-				errs = append(errs, fmt.Errorf("member %q of pool %s: %w", m.Name, p.Name, err))
+				errs = append(errs, fmt.Errorf("node %q of pool %s: %w", m.Name, p.Name, err))
 				continue
 			}
 			names[h.Name] = true

@@ -143,7 +143,7 @@ func (m *Member) Dismiss(now time.Time) {
 	}
 }
 
-// Target returns the number of members that the pool should have.
+// Target returns the number of nodes that the pool should have.
 func (r Record) Target(p inventory.Pool) int { return min(max(r.Size, p.Min), p.Max) }
 
 // Where returns the members for which is returns true.

@@ -35,14 +35,14 @@ func (r Record) validate(pool string) error {
 	for _, m := range r.Members {
 		switch {
 		case !m.belongsTo(pool):
-			return fmt.Errorf("%.70q is not the name of a member of pool %s", m.Name, pool)
+			return fmt.Errorf("%.70q is not the name of a node of pool %s", m.Name, pool)
 		case seen[m.Name]:
-			return fmt.Errorf("two members have the name %s", m.Name)
+			return fmt.Errorf("two nodes have the name %s", m.Name)
 		case !slices.Contains([]Phase{Creating, Joining, Ready, Leaving, Deleting}, m.Phase):
-			return fmt.Errorf("member %s has the unknown phase %.20q", m.Name, m.Phase)
+			return fmt.Errorf("node %s has the unknown phase %.20q", m.Name, m.Phase)
 		}
 		if err := m.Machine.Validate(); err != nil {
-			return fmt.Errorf("the machine of member %s: %w", m.Name, err)
+			return fmt.Errorf("the machine of node %s: %w", m.Name, err)
 		}
 		seen[m.Name] = true
 	}

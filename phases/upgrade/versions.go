@@ -72,7 +72,7 @@ func minor(release string) (int, error) {
 func (c Component) minor() (int, error) {
 	n, err := minor(c.Version)
 	if _, known := mayLag[c.Program]; !known {
-		err = errors.New("the version skew policy has no rule for this program")
+		err = errors.New("the version skew policy has no rule for this component")
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", c, err)

@@ -170,7 +170,7 @@ func overviewPage(r *request) {
 		s.tile("Last backup", lastBackup(st, s.at), "")
 		s.tile("First certificate expires", certificate, first.Name)
 		for _, p := range st.Pools {
-			s.tile("Pool "+p.Name, text(fmt.Sprintf("%d of %d ready", p.Ready, p.Size)), fmt.Sprintf("%d to %d members", p.Min, p.Max))
+			s.tile("Pool "+p.Name, text(fmt.Sprintf("%d of %d ready", p.Ready, p.Size)), fmt.Sprintf("%d to %d nodes", p.Min, p.Max))
 		}
 		for _, h := range st.Hosts {
 			how := hostState(h)

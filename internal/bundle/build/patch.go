@@ -35,7 +35,7 @@ func (p Patch) Validate() error {
 	for _, project := range slices.Sorted(maps.Keys(p.Versions)) {
 		v := p.Versions[project]
 		if published(project, v) == nil {
-			return fmt.Errorf("unknown project %q: want kubernetes, containerd or runc; other programs change with a release of muster", project)
+			return fmt.Errorf("unknown project %q: want kubernetes, containerd or runc; other components change with a release of muster", project)
 		}
 		if parsed, err := version.ParseGeneric(v); err != nil || len(parsed.Components()) != 3 || parsed.String() != v {
 			return fmt.Errorf("invalid version %q of %s: want MAJOR.MINOR.PATCH", v, project)

@@ -122,7 +122,7 @@ func (p Provider) update(ctx context.Context, name string, change func(*workerpo
 			return err
 		}
 		if r.Size != r.Target(pool) {
-			return status.Errorf(codes.OutOfRange, "pool %s can have %d to %d members, not %d", name, pool.Min, pool.Max, r.Size)
+			return status.Errorf(codes.OutOfRange, "pool %s can have %d to %d nodes, not %d", name, pool.Min, pool.Max, r.Size)
 		}
 		return nil
 	})
@@ -149,7 +149,7 @@ func (p Provider) decrease(ctx context.Context, request *externalgrpc.ResizeRequ
 	return &empty{}, p.update(ctx, request.Id, func(r *workerpool.Record) error {
 		r.Size += int(request.Delta)
 		if request.Delta >= 0 || r.Size < len(r.In(workerpool.Ready)) {
-			return status.Error(codes.InvalidArgument, "the decrease has to be negative, and must not remove a ready member")
+			return status.Error(codes.InvalidArgument, "the decrease has to be negative, and must not remove a ready node")
 		}
 		surplus := len(r.Where(workerpool.Member.Wanted)) - r.Size
 		for i, m := range slices.Backward(r.Members) {
@@ -177,7 +177,7 @@ func (p Provider) deleteNodes(ctx context.Context, request *externalgrpc.NodesRe
 			i := p.find(*r, node.Name)
 			switch {
 			case i < 0:
-				return status.Errorf(codes.NotFound, "%q is not a member of pool %s", node.Name, request.Id)
+				return status.Errorf(codes.NotFound, "%q is not a node of pool %s", node.Name, request.Id)
 			case volumes[r.Members[i].Name].Name != "":
 				return status.Errorf(codes.FailedPrecondition, "%s has the local volume %s", r.Members[i].Name, volumes[r.Members[i].Name].Name)
 			case r.Members[i].Wanted():

@@ -26,7 +26,7 @@ func (p Provider) template(_ context.Context, request *externalgrpc.GroupRequest
 	}
 	node, err := templateNode(p.Inventory, pool)
 	if err != nil {
-		return nil, fmt.Errorf("describe a member of pool %s: %w", pool.Name, err)
+		return nil, fmt.Errorf("describe a node of pool %s: %w", pool.Name, err)
 	}
 	return &externalgrpc.Template{Node: node}, nil
 }

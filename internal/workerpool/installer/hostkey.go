@@ -58,7 +58,7 @@ func (in *Installer) requireProof(ctx context.Context, h inventory.Host, proof s
 		return err
 	}
 	if !bytes.Contains(keys.Stdout, []byte(proof)) {
-		return fmt.Errorf("the machine at %s did not get this member's user data, and may be another one: "+
+		return fmt.Errorf("the machine at %s did not get this node's user data, and may be another one: "+
 			"have the driver pass the input of create to cloud-init, or list the machine's hostKey", h.Address)
 	}
 	return nil

@@ -103,7 +103,7 @@ func (v view) outage(r *workerpool.Record) string {
 		return ""
 	}
 	r.Outage = v.now.Truncate(time.Minute).Add(time.Minute) // so that the record changes once a minute
-	return "more than a third of the pool or of the cluster is NotReady, so no member is replaced"
+	return "more than a third of the pool or of the cluster is NotReady, so no node is replaced"
 }
 
 func (v view) machine(name string) (workerpool.Machine, bool) {
@@ -127,7 +127,7 @@ func (v view) checkList(r workerpool.Record) error {
 	for _, m := range r.Where(workerpool.Member.Serves) {
 		switch {
 		case len(v.list.Machines) == 0:
-			return errors.New("the driver lists no machines, although the pool has members")
+			return errors.New("the driver lists no machines, although the pool has nodes")
 		case m.Silent.IsZero() && !v.listed(m):
 			return fmt.Errorf("the list of machines lacks %s, although its node is Ready", m.Machine.Name)
 		}
@@ -276,7 +276,7 @@ func (v view) shrink(r *workerpool.Record, surplus int) {
 		}
 	}
 	if surplus > 0 {
-		r.Problem = cmp.Or(r.Problem, "the pool cannot shrink, because each remaining member has a local volume that cannot move, or is off and may return")
+		r.Problem = cmp.Or(r.Problem, "the pool cannot shrink, because each remaining node has a local volume that cannot move, or is off and may return")
 	}
 }
 

@@ -166,7 +166,7 @@ func TestBudgetsAndVolumesKeepAMember(t *testing.T) {
 	w.patch(kube.Object(kube.Nodes, "", members[0].Name), `{"spec": {"taints": [{"key": "node.kubernetes.io/unschedulable"}]}}`) // as the controller manager would
 	w.scale(0)
 	w.wantFinding("cannot be evicted")
-	w.wantFinding("each remaining member has a local volume")
+	w.wantFinding("each remaining node has a local volume")
 	nodes, err := w.store.Nodes(t.Context())
 	if has := nodes[members[1].Name].Metadata.Annotations; err != nil || has["cluster-autoscaler.kubernetes.io/scale-down-disabled"] != "true" || len(w.running) != 2 {
 		t.Fatalf("%d machines, and the annotations %v: %v", len(w.running), has, err)

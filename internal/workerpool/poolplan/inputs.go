@@ -45,7 +45,7 @@ func ReadSecrets(inv inventory.Inventory, home string) (*revision.Secrets, error
 	}
 	for _, server := range inv.Registries.Servers {
 		if server.User != "" && server.Password.Text == "" {
-			return nil, fmt.Errorf("the members of pools need the password of %s: put it into %s", server.Name, server.Password.Source())
+			return nil, fmt.Errorf("the nodes of pools need the password of %s: put it into %s", server.Name, server.Password.Source())
 		}
 		s.Passwords[server.Name] = server.Password.Text
 	}

@@ -28,7 +28,7 @@ const Phase = "pools"
 func Append(p plan.Plan, c phases.Cluster, in Inputs, hosts []string) (plan.Plan, error) {
 	steps, err := store(c, in)
 	if err != nil {
-		return plan.Plan{}, fmt.Errorf("plan the members of pools: %w", err)
+		return plan.Plan{}, fmt.Errorf("plan the nodes of pools: %w", err)
 	}
 	var before []plan.ID
 	for _, t := range p.Tasks {

@@ -31,7 +31,7 @@ import (
 func NewAddonsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "addons", Short: "Enable and disable add-ons in the inventory",
-		Long: "Enable and disable add-ons, which are third-party programs that run in the cluster. The inventory file lists the enabled add-ons, as in `addons: " +
+		Long: "Enable and disable add-ons, which are third-party components that run in the cluster. The inventory file lists the enabled add-ons, as in `addons: " +
 			"[metrics-server]`. `enable` and `disable` only edit that list. Run `muster apply` afterwards to change the cluster.\n\n" +
 			"`muster apply` deletes the objects of a disabled add-on, but keeps its data. To delete the data too, run `muster apply --delete-data NAME`.",
 		SuggestFor: []string{"addon", "plugins"},

@@ -80,7 +80,7 @@ func findArtifact(b *bundle.Bundle, name string, here platform) (bundle.Artifact
 	}
 	a, err := b.Lookup(name)
 	if err != nil {
-		err = fmt.Errorf("%w. Programs for your computer are kubectl, helm and k9s", err) // the first is no artifact
+		err = fmt.Errorf("%w. The tools for your computer are kubectl, helm and k9s", err) // the first is no artifact
 	}
 	return a, err
 }

@@ -36,7 +36,7 @@ func NewCheckCommand() *cobra.Command {
 		Short:   "Check that the hosts meet the requirements",
 		Example: "muster check\nmuster check w-3 --ignore swap",
 		Long: "Run all preflight checks on every host in the inventory, or on the named hosts, and print one report. muster also tests that the hosts " +
-			"can reach each other. Hosts that are installed also probe their services. Without --fix, the only change to the hosts is the upload of the muster-node program.\n\n" +
+			"can reach each other. Hosts that are installed also probe their services. Without --fix, the only change to the hosts is the upload of the muster-node binary.\n\n" +
 			"With --fix, muster moves aside files that other clusters left on the hosts, and deletes " +
 			"leftover pod network devices. `muster reset` restores the files. Hosts that belong to a cluster are not changed.",
 		RunE: console.RunE(o.run),

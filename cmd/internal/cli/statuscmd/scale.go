@@ -31,8 +31,8 @@ func NewScaleCommand() *cobra.Command {
 		Use:     "scale [POOL SIZE]",
 		Short:   "Set the size of a worker pool, or show the pools",
 		Example: "muster scale batch 5\nmuster scale",
-		Long: "Set the size of a worker pool. Without arguments, show the pools and their members.\n\n" +
-			"The command returns as soon as the size is recorded. The control planes then add members, or drain and delete them. See `muster help pools`.",
+		Long: "Set the size of a worker pool. Without arguments, show the pools and their nodes.\n\n" +
+			"The command returns as soon as the size is recorded. The control planes then add nodes, or drain and delete them. See `muster help pools`.",
 		SuggestFor: []string{"pool", "pools"},
 		Args:       o.parse,
 		RunE:       o.RunE(session.Browses, o.run),
@@ -53,7 +53,7 @@ func (o *scaleOptions) parse(_ *cobra.Command, args []string) error {
 	}
 	size, err := strconv.ParseUint(args[1], 10, 31) // +2 must not mean 2
 	if err != nil {
-		return fmt.Errorf("invalid size %q: write the number of members that the pool should have", args[1])
+		return fmt.Errorf("invalid size %q: write the number of nodes that the pool should have", args[1])
 	}
 	o.Sizes = map[string]int{args[0]: int(size)}
 	return nil
@@ -89,7 +89,7 @@ func printSizes(out io.Writer, all []cluster.PoolStatus) {
 func printPools(out io.Writer, report poolsJSON) error {
 	printSizes(out, report.Pools)
 	t := console.NewTable(out)
-	t.AppendHeader(table.Row{"MEMBER", "ADDRESS", "PHASE", "FOR"})
+	t.AppendHeader(table.Row{"NODE", "ADDRESS", "PHASE", "FOR"})
 	var notes []string
 	for _, p := range report.Pools {
 		for _, m := range p.Members {

@@ -32,7 +32,7 @@ func NewVulnerabilitiesCommand() *cobra.Command {
 		Use: "vulnerabilities [HOST...]", Short: "List known vulnerabilities of the installed binaries",
 		Example: "muster vulnerabilities",
 		Long: "List the known vulnerabilities in the binaries installed on the hosts and in their Go modules, each with the fixed version and a remedy. The data comes " +
-			"from the Go vulnerability database. A module's vulnerability is listed even if the program never calls the affected function.\n\n" +
+			"from the Go vulnerability database. A module's vulnerability is listed even if the binary never calls the affected function.\n\n" +
 			"The exit code is 1 if any vulnerability is found, and 0 otherwise. See `muster help versions` for details.",
 		RunE: o.RunE(session.Reads, o.run),
 	}
