@@ -64,7 +64,7 @@ func synonyms() map[string]string {
 		"changes.md#uninstall":                         {"delete", "destroy", "reset-guide", "teardown", "uninstall", "uninstalling"},
 		"disaster-recovery.md":                         {"dr", "quorum", "recover", "recovery"},
 		"disaster-recovery.md#a-standby-site":          {"failover", "standby-guide", "standby-site"},
-		"high-availability.md":                         {"ha"},
+		"high-availability.md":                         {"ha", "multi-master"},
 		"high-availability.md#one-address-for-the-api": {"vip"},
 		"import.md":                                       {"migrate", "migration"},
 		"maintenance.md#add-or-remove-a-worker":           {"add-node", "join-guide", "remove-guide", "remove-node"},

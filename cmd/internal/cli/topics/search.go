@@ -15,12 +15,13 @@ import (
 
 const (
 	maxMatches = 5
+	maxOfPage  = 2
 	// headingWeight is what a term in a heading adds to the score. No number of mentions in the text adds more than 1.
 	headingWeight = 0.7
 	// pairWeight is the weight of two words that follow each other as in the query, compared with one word.
-	pairWeight = 0.5
-	// usualLength is the number of terms in a section at which one mention adds half of that 1.
-	usualLength = 600
+	pairWeight = 0.6
+	// pageWeight is that of a section's whole page, which tells its subject from a mention in passing.
+	pageWeight = 1.0
 )
 
 // section is a heading with the text up to the next heading.
@@ -38,14 +39,48 @@ func (m Manual) Matches(words string) string {
 	return "These sections of the manual match best:\n  muster help " + strings.Join(names, "\n  muster help ") + "\n"
 }
 
-// search returns the names of the sections that match best. As in BM25, rare terms count more than common ones,
-// and a mention counts more in a short section. The score is multiplied by the number of terms that a section has.
-func search(all []section, words string) []string {
-	scores, hits := map[string]float64{}, map[string]float64{}
-	for _, term := range terms(words) {
+// search returns the names of the sections that match best.
+func search(all []section, words string) (names []string) {
+	var pages []section
+	for _, s := range all {
+		if len(pages) == 0 || pages[len(pages)-1].name != s.page() {
+			pages = append(pages, section{name: s.page()})
+		}
+		p := &pages[len(pages)-1]
+		p.heading, p.text = append(p.heading, s.heading...), append(p.text, s.text...)
+	}
+	scores, ofPage := score(all, terms(words)), score(pages, terms(words))
+	for _, s := range all {
+		if scores[s.name] > 0 {
+			scores[s.name] += pageWeight * ofPage[s.page()]
+		}
+	}
+	shown := map[string]int{}
+	for _, name := range slices.SortedFunc(maps.Keys(scores), func(a, b string) int { return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b)) }) {
+		page := section{name: name}.page()
+		if shown[page]++; shown[page] <= maxOfPage && len(names) < maxMatches {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s section) page() string {
+	page, _, _ := strings.Cut(s.name, " ")
+	return page
+}
+
+// score is BM25: rare terms count more than common ones, and a mention counts more in a short text.
+func score(all []section, query []string) map[string]float64 {
+	var usualLength float64
+	for _, s := range all {
+		usualLength += float64(len(s.text)) / float64(len(all))
+	}
+	scores := map[string]float64{}
+	for _, term := range query {
 		found := map[string]float64{}
 		for _, s := range all {
-			if w := s.weight(term); w > 0 {
+			if w := s.weight(term, usualLength); w > 0 {
 				found[s.name] = w
 			}
 		}
@@ -55,24 +90,19 @@ func search(all []section, words string) []string {
 		}
 		for name, w := range found {
 			scores[name] += rarity * w
-			hits[name]++
 		}
 	}
-	for name := range scores {
-		scores[name] *= hits[name]
-	}
-	names := slices.SortedFunc(maps.Keys(scores), func(a, b string) int { return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b)) })
-	return names[:min(len(names), maxMatches)]
+	return scores
 }
 
-func (s section) weight(term string) float64 {
+func (s section) weight(term string, usualLength float64) float64 {
 	mentions := 0.0
 	for _, t := range s.text {
 		if t == term {
 			mentions++
 		}
 	}
-	weight := mentions / (mentions + 0.5 + 0.5*float64(len(s.text))/usualLength)
+	weight := mentions / (mentions + 0.5 + 0.6*float64(len(s.text))/usualLength)
 	if slices.Contains(s.heading, term) {
 		weight += headingWeight
 	}
@@ -82,8 +112,9 @@ func (s section) weight(term string) float64 {
 // reference matches the destination of a link, whose words belong to another section.
 var reference = regexp.MustCompile("\\(`muster\\s+help\\s[^`]*`\\)")
 
-// sections returns those of all pages but the index.
+// sections returns those of all pages but the index. The synonyms of a section count as its heading.
 func (m Manual) sections() (all []section) {
+	others := synonyms()
 	for file, topic := range m {
 		p, blocks, anchors, err := m.parse(file)
 		if err != nil || topic == Index {
@@ -98,6 +129,11 @@ func (m Manual) sections() (all []section) {
 			if level(blocks[first]) > 1 {
 				s.name += " " + anchors[first]
 			}
+			for word, place := range others {
+				if place == file+"#"+anchors[first] || place == file && first == 0 {
+					s.heading = append(s.heading, terms(word)...)
+				}
+			}
 			all, first = append(all, s), end
 		}
 	}
@@ -110,9 +146,11 @@ var (
 	hump      = regexp.MustCompile(`([a-z])([A-Z])`)
 	// manualWords replaces words of the field by those that the manual uses for the same.
 	manualWords = map[string]string{
-		"master": "controlplane", "node": "host", "machine": "host", "vm": "host", "ip": "address", "cert": "certificate",
+		"master": "controlplane", "node": "host", "machine": "host", "vm": "host", "agent": "worker", "ip": "address", "cert": "certificate",
 	}
-	fillers = strings.Fields("a an and are can do does for how i in is it my of on or the to what with")
+	fillers = strings.Fields(`a ability able about an and any are as at be best both but by can cannot cant despite do doc does doesn documentation for from get has have
+		how i if in is issue it k3s make me my not of on or possible question seem seems should some support t that the there this to unable use used using
+		way we what when why will with work working you`)
 )
 
 // terms returns the stems of the words in a text, and each pair of neighbours. A name such as maxPods counts as
