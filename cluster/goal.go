@@ -101,9 +101,11 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 	if c.sealed {
 		decrypt = nil
 	}
+	inv := c.Inventory
+	inv.Backup.Volumes = *cmp.Or(s.backsUpVolumes, new(s.managesVolumes()))
 	return s.revoked(phases.Cluster{
 		Decrypt:   decrypt,
-		Inventory: c.Inventory, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
+		Inventory: inv, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), BackupTokens: c.operator.tokens,
 		Source: c.source(), Unregistered: s.unregistered(c.Inventory), Emulate: s.emulate(c.Inventory),

@@ -40,6 +40,8 @@ type State struct {
 	// saved are the volumes that outlive the hosts that leave, by name, and keepers the nodes with backups of volumes.
 	saved   map[string]savedVolume
 	keepers []string
+	// backsUpVolumes is nil unless Assess has found out whether a cluster without the add-on local-path needs that.
+	backsUpVolumes *bool
 	// APIServers are the versions of those that answer, by host.
 	APIServers map[string]APIVersion
 	Impact     Impact    // of an upgrade

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/volumestep"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/inventory"
 	backupphase "github.com/muster-project/muster/phases/backup"
@@ -32,9 +33,6 @@ type volumeFill struct {
 }
 
 func (c *Cluster) planFill(s State, dir string) (f volumeFill, err error) {
-	if !c.backups().ManagesVolumes() {
-		return f, nil
-	}
 	for _, h := range c.Inventory.Hosts {
 		if facts, asked := s.Facts[h.Name]; asked && h.IsNode() && !slices.Contains(facts.Installed, templates.KubeletService) {
 			f.nodes = append(f.nodes, h.Name)
@@ -68,8 +66,8 @@ func (f volumeFill) tasks(c *Cluster, r Result) []plan.Task {
 }
 
 // describe returns lines for the question, or "".
-func (f volumeFill) describe() string {
-	if len(f.nodes) == 0 {
+func (f volumeFill) describe(inv inventory.Inventory) string {
+	if len(f.nodes) == 0 || len(f.saved) == 0 && !units.Volumes().Wanted(inv) {
 		return ""
 	} else if f.noSource {
 		return "\nThe local volumes are not restored: the inventory has no backup.copies, and the directory `volumes` is not beside the file. " +
@@ -114,9 +112,6 @@ func (f volumeFill) upload(ctx context.Context, c *Cluster, s State) error {
 
 // holdMissing holds the volumes whose directories are missing on machines that are not new, as after a restore that had no backups of them.
 func (f volumeFill) holdMissing(ctx context.Context, c *Cluster, s State) error {
-	if !c.backups().ManagesVolumes() {
-		return nil
-	}
 	survey, err := volumes.ReadSurvey(c.backups().Get(ctx))
 	held := volumestep.Held{As: c.phases(s).AsAdmin(), Volumes: map[string]time.Time{}, Return: true}
 	for _, v := range survey.Volumes {
@@ -140,9 +135,6 @@ func (f volumeFill) holdMissing(ctx context.Context, c *Cluster, s State) error 
 
 // await waits until the held volumes are restored, and says from when their data is.
 func (f volumeFill) await(ctx context.Context, c *Cluster) error {
-	if !c.backups().ManagesVolumes() {
-		return nil
-	}
 	s, err := volumes.ReadSurvey(c.backups().Get(ctx))
 	for _, t := range s.Tasks {
 		if !t.Lost {

@@ -4,14 +4,18 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/bundle"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/templates"
 )
@@ -34,6 +38,35 @@ func (s State) managesVolumes() bool {
 		}
 	}
 	return false
+}
+
+// assessVolumeBackups gives a cluster without the add-on local-path the services of volumes, as long as it has volumes or their backups.
+func (c *Cluster) assessVolumeBackups(ctx context.Context, s State) State {
+	if s.Nodes == nil || units.Volumes().Wanted(c.Inventory) {
+		return s
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	survey, err := volumes.ReadSurvey(c.reader(ctx, s))
+	has := len(survey.Records) > 0 || slices.ContainsFunc(survey.Volumes, volumes.Volume.Protected)
+	if err == nil && has {
+		err = c.hasRestic()
+	}
+	if err != nil {
+		c.warn("the local volumes may have no backups: " + err.Error())
+	} else {
+		s.backsUpVolumes = &has
+	}
+	return s
+}
+
+func (c *Cluster) hasRestic() error {
+	for _, arch := range bundle.Architectures() {
+		if _, err := c.Artifacts.Lookup(bundle.NameFor(catalogue.Restic, arch)); err == nil {
+			return nil
+		}
+	}
+	return errors.New("the bundle has no restic: run `muster bundle build --only restic`, and this command again")
 }
 
 // withSaved adds the volumes that a removal moves or restores, and the nodes that keep backups.

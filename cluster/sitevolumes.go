@@ -25,20 +25,18 @@ func (c *Cluster) describeFetched(ctx context.Context) string {
 }
 
 // withVolumeDirs adds the directories for adoptVolumes to the plan of a restore at a standby site.
-func (c *Cluster) withVolumeDirs(r Result) Result {
+func (c *Cluster) withVolumeDirs(ctx context.Context, r Result) Result {
+	if len(c.backups().StandbyVolumes(ctx)) == 0 {
+		return r
+	}
 	for _, name := range r.Before.remaining(c.Inventory.ControlPlanes()) {
-		if c.backups().ManagesVolumes() {
-			r.Plan.Tasks = append(r.Plan.Tasks, plan.Task{Host: name, Phase: "restore", Part: "volume-backups", Steps: step.List{backupphase.VolumeBackupDir()}})
-		}
+		r.Plan.Tasks = append(r.Plan.Tasks, plan.Task{Host: name, Phase: "restore", Part: "volume-backups", Steps: step.List{backupphase.VolumeBackupDir()}})
 	}
 	return r
 }
 
 // adoptVolumes gives the fetched repositories to the controller of volumes, and returns the PersistentVolumes that have backups in them.
 func (c *Cluster) adoptVolumes(ctx context.Context) (names []string, err error) {
-	if !c.backups().ManagesVolumes() {
-		return nil, nil
-	}
 	for _, v := range c.backups().StandbyVolumes(ctx) {
 		if err := c.backups().Adopt(ctx, v); err != nil {
 			return nil, fmt.Errorf("take over the backups of %s: %w", v.Claim, err)
@@ -65,8 +63,8 @@ func (c *Cluster) moveVolumes(ctx context.Context, first *Cluster, running State
 	if has, err := first.hasVolumes(ctx, running); err != nil || !has {
 		return err
 	}
-	if !c.backups().ManagesVolumes() {
-		return fmt.Errorf("the cluster has local volumes, and %s lacks the add-on local-path: add it, and run `muster standby setup`", c.File)
+	if err := c.hasRestic(); err != nil {
+		return fmt.Errorf("the cluster has local volumes, and %w", err)
 	}
 	// The last backup reports what keeps failing. This one also fails if an earlier run has stopped the pods.
 	_, _ = first.backups().RunTask(ctx, volumes.Task{Kind: volumes.BackUp}, c.note)

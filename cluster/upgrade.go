@@ -103,7 +103,7 @@ func (g Converge) assess(ctx context.Context, c *Cluster, s State) (_ State, err
 			return s, err
 		}
 	}
-	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, s))
+	s = c.withDependentClaims(ctx, g.assessPolicies(ctx, c, c.assessVolumeBackups(ctx, s)))
 	if g.Restored {
 		if s.addonVolumes, err = AddonVolumes(ctx, c.Inventory, s.remaining(c.Inventory.ControlPlanes()), c.Pool); err != nil {
 			return s, err

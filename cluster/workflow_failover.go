@@ -108,7 +108,7 @@ func failoverQuestion(m backup.Manifest, s State, answers []string) string {
 
 // takeOver runs the plan of a restore, and removes what the cluster had at its first site.
 func (c *Cluster) takeOver(ctx context.Context, r Result, o FailoverOptions) (Result, error) {
-	r, err := c.execute(ctx, c.withVolumeDirs(r))
+	r, err := c.execute(ctx, c.withVolumeDirs(ctx, r))
 	if err == nil && o.Force {
 		err = c.awaitOwnServers(ctx)
 	}

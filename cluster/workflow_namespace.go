@@ -124,7 +124,7 @@ func (n *namespaceRestore) planVolumes(ctx context.Context) error {
 			n.kept = append(n.kept, claim.Volume())
 			n.lines = append(n.lines, name+" gets the data that it had when it was deleted")
 		case i >= 0:
-		case found && n.backups().ManagesVolumes():
+		case found:
 			old.Metadata.Name, old.Spec.ClaimRef.Namespace, old.Spec.Local.Path, old.Status = claim.Volume(), n.as, "", volumes.Status{}
 			n.fills[claim.String()] = volumes.Item{Object: old, From: from, Choice: volumes.Choice{At: b.Time}, NotBefore: b.Time}
 			n.lines = append(n.lines, name+" gets its backup of "+withAge(b.Time))

@@ -59,7 +59,7 @@ func (c *Cluster) Restore(ctx context.Context, a *backup.Archive, o RestoreOptio
 		return r, unchanged(err)
 	}
 	r.Plan.Tasks = append(r.Plan.Tasks, fill.tasks(c, r)...)
-	if ok, err := c.consent(ctx, &r, restoreQuestion(a.Manifest, r.Before)+fill.describe()); !ok {
+	if ok, err := c.consent(ctx, &r, restoreQuestion(a.Manifest, r.Before)+fill.describe(c.Inventory)); !ok {
 		return r, err
 	}
 	if r, err = c.execute(ctx, r); err != nil {

@@ -38,9 +38,6 @@ type VolumeRestore struct {
 
 // findVolume returns the survey, and the volume that is bound to a claim.
 func (c *Cluster) findVolume(ctx context.Context, claim string) (s volumes.Survey, v volumes.Volume, err error) {
-	if !c.backups().ManagesVolumes() {
-		return s, v, errors.New("muster moves and restores volumes only with the add-on local-path: run `muster addons enable local-path`, and `muster apply`")
-	}
 	if s, err = volumes.ReadSurvey(c.backups().Get(ctx)); err != nil {
 		return s, v, err
 	}
@@ -53,6 +50,8 @@ func (c *Cluster) findVolume(ctx context.Context, claim string) (s volumes.Surve
 		return s, v, fmt.Errorf("the claim %s was deleted: create it and start its pod, or restore its namespace; see `muster help volumes-guide a-deleted-namespace`", claim)
 	case s.Volumes[i].Foreign != "":
 		return s, v, fmt.Errorf("muster can neither move nor restore the volume of %s: %s", claim, s.Volumes[i].Foreign)
+	case !c.backups().ManagesVolumes(s):
+		return s, v, errors.New("the cluster does not have the services for volumes yet: run `muster apply`")
 	}
 	return s, s.Volumes[i], nil
 }

@@ -18,6 +18,8 @@ type Backup struct {
 	// "ssh-ed25519 AAAA…". Without any, muster creates a key for the operator.
 	Recipients []string
 	Copies     []BackupCopy
+	// Volumes has no key in the file. muster sets it in the plans for a cluster that has local volumes.
+	Volumes bool `json:",omitempty"`
 }
 
 // BackupCopy is a place outside of the cluster that gets every backup. One of

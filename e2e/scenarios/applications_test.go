@@ -24,7 +24,7 @@ import (
 
 // TestApplications has plans, gates, drains, waits and status beside the applications of the campaign.
 //
-//verify:uses internal/bundle/modules/helm
+//verify:uses internal/bundle/modules/helm internal/bundle/modules/restic
 func TestApplications(t *testing.T) {
 	c := newCampaign(t, "e2e-applications")
 	c.openShop(t)
@@ -37,6 +37,17 @@ func TestApplications(t *testing.T) {
 	t.Run("no inodes", c.noInodes)
 	t.Run("status with something that hangs", c.hangs)
 	t.Run("nodes that are not ready", c.notReadyNodes)
+	t.Run("a volume without the add-on local-path", c.staticVolume)
+}
+
+func (c *campaign) staticVolume(t *testing.T) {
+	c.muster(t, "backup", "create")
+	c.on(t, "w-1", "rm -r /srv/db")
+	t.Log(c.muster(t, "volumes", "restore", "data-db-0", "--yes"))
+	c.shopServes(t)
+	t.Log(c.muster(t, "volumes", "move", "data-db-0", "--to", "w-2", "--yes"))
+	c.shopServes(t)
+	c.says(t, 0, []string{"Backups of 1 volume"}, "status")
 }
 
 // says is exits for a text that may be wrapped.
@@ -70,7 +81,7 @@ func (c *campaign) maintenanceOfDatabase(t *testing.T) {
 	costs := []string{"StatefulSet default/db (1 of 1 pod): its volume data-db-0 is on this node", "Deployment default/shop (1 of 2 pods): no other node has room"}
 	c.says(t, 0, costs, "maintenance", "w-1", "on", "--dry-run")
 	c.says(t, 0, costs, "rolling", "--reboot", "--dry-run")
-	c.says(t, 0, costs, "remove", "w-1", "--delete-local-data", "--dry-run")
+	c.says(t, 0, []string{costs[1], "moved to other nodes: default/data-db-0"}, "remove", "w-1", "--dry-run")
 	c.says(t, 0, []string{"Workloads: 2 of 2 are available"}, "status")
 	c.says(t, 0, costs, "maintenance", "w-1", "on")
 	if left := c.on(t, "w-1", "grep local-volume /proc/mounts; true"); left != "" {

@@ -75,6 +75,8 @@ func (c *campaign) openShop(t *testing.T) {
 	c.kubectl(t, "apply", "-f", c.fileWith(t, fmt.Sprintf(shopObjects, c.image)))
 	c.hasShop = true
 	c.shopServes(t)
+	c.muster(t, "bundle", "build", "--only", "restic")
+	c.muster(t, "apply") // which begins the backups of the volume
 	c.on(t, "cp-1", "cat >/run/client.sh <<'EOF'\n"+shopClient+"\nEOF\nsystemd-run --unit=client --property=StandardOutput=append:/run/client.log sh /run/client.sh")
 }
 

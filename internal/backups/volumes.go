@@ -25,8 +25,10 @@ func (c *Cluster) Get(ctx context.Context) kube.Get {
 	return query.FromAny(ctx, c.Inventory, c.Inventory.ControlPlanes(), c.Pool)
 }
 
-// ManagesVolumes reports whether the inventory has the backups and moves of volumes.
-func (c *Cluster) ManagesVolumes() bool { return units.VolumeController().Wanted(c.Inventory) }
+// ManagesVolumes reports whether the cluster with a survey has the backups and moves of volumes.
+func (c *Cluster) ManagesVolumes(s volumes.Survey) bool {
+	return units.VolumeController().Wanted(c.Inventory) || len(s.Records) > 0
+}
 
 // RunTask has the controller of volumes execute a task, and waits for its end.
 func (c *Cluster) RunTask(ctx context.Context, t volumes.Task, report func(progress string)) (volumes.Task, error) {
@@ -64,10 +66,10 @@ func follow(ctx context.Context, link *ssh.Conn, task []byte, report func(string
 
 // BackUpVolumes creates a backup of each protected volume, and returns their number.
 func (c *Cluster) BackUpVolumes(ctx context.Context, report func(progress string)) (int, error) {
-	if !c.ManagesVolumes() {
+	s, err := volumes.ReadSurvey(c.Get(ctx))
+	if !c.ManagesVolumes(s) { // nor does a backup of the cluster need an API server
 		return 0, nil
 	}
-	s, err := volumes.ReadSurvey(c.Get(ctx))
 	protected := slices.DeleteFunc(s.Volumes, func(v volumes.Volume) bool { return !v.Protected() || v.Released() })
 	if err == nil && len(protected) > 0 {
 		_, err = c.RunTask(ctx, volumes.Task{Kind: volumes.BackUp}, report)

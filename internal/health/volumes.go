@@ -40,8 +40,8 @@ func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 	case v.OptedOut:
 		d.Unprotected = "it needs no backups"
 	case v.Foreign != "":
-	case !units.Volumes().Wanted(inv):
-		d.Unprotected = "its backups need the add-on local-path"
+	case !units.Volumes().Wanted(inv) && v.Record.Schema == "":
+		d.Unprotected = "`muster apply` begins its backups"
 	default:
 		d.Problems = v.Problems()
 		if age := time.Since(cmp.Or(b.Time, v.Metadata.CreationTimestamp)); !v.Released() && len(d.Problems) == 0 && age > 2*v.Interval(inv.Backup.Every)+grace {

@@ -156,15 +156,15 @@ func Backup() Service {
 	}
 }
 
-func hasLocalPath(inv inventory.Inventory) bool {
+func hasVolumes(inv inventory.Inventory) bool {
 	_, on := inv.Addon(catalogue.LocalPath)
-	return on
+	return on || inv.Backup.Volumes
 }
 
 // Volumes backs up and moves the local volumes of a node, and keeps the backups of others. It reads its certificate for each connection.
 func Volumes() Service {
 	return Service{
-		Unit: templates.VolumesService, Roles: nodes(), Wanted: hasLocalPath,
+		Unit: templates.VolumesService, Roles: nodes(), Wanted: hasVolumes,
 		Ports:  []Port{{Network: "tcp", Number: templates.VolumesPort, For: "backups and moves of volumes", From: nodes()}},
 		Inputs: []string{program("muster-node")},
 		Leaves: []string{templates.VolumesRunDir},
@@ -174,7 +174,7 @@ func Volumes() Service {
 // VolumeController schedules that. It reads its certificate again when that changes.
 func VolumeController() Service {
 	return Service{
-		Unit: templates.VolumeControllerService, Roles: controlPlane(), Wanted: hasLocalPath,
+		Unit: templates.VolumeControllerService, Roles: controlPlane(), Wanted: hasVolumes,
 		Inputs: []string{templates.BackupConfigPath, program("muster-storage")},
 	}
 }

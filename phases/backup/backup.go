@@ -6,7 +6,7 @@
 // /etc/muster/inventory.yaml, /etc/muster/inventory-files.json, /etc/muster/backup-tokens,
 // /etc/muster/hosts/backup-replicas, /var/lib/muster-backup and /run/muster-backup. On the hosts with
 // replicas it owns muster-backup-replica.timer, muster-backup-replica.service,
-// /etc/muster/backup-replica.json and /var/lib/muster-backup-replica. With the add-on local-path it also owns
+// /etc/muster/backup-replica.json and /var/lib/muster-backup-replica. In a cluster with local volumes it also owns
 // muster-volumes.service, muster-volume-controller.service, /opt/muster/restic, /var/lib/muster-volume-backups,
 // /var/lib/muster-volume-work and /run/muster-volumes.
 package backup

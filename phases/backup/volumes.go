@@ -36,12 +36,17 @@ func (p Phase) volumes(c phases.Cluster) ([]plan.Task, error) {
 	}
 	rights := p.forVolumes(c.ControlPlane(), "volume-rights", objects, controlplane.Ready(c))
 	tasks, err := c.EachNode(func(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
-		provisioner, _ := c.Addon(catalogue.LocalPath)
-		unit, err := phases.File(phases.Unit(templates.VolumesService), templates.VolumesUnit{Address: h.Address, Directories: provisioner.Options["directories"]})
-		steps := step.List{
+		provisioner, provisions := c.Addon(catalogue.LocalPath)
+		dirs := provisioner.Options["directories"]
+		var steps step.List
+		if !provisions { // for the volumes that move to the node
+			dirs, steps = []string{catalogue.VolumeDirectory}, step.List{step.Directory{Path: catalogue.VolumeDirectory, Mode: 0o700, Whole: true}}
+		}
+		unit, err := phases.File(phases.Unit(templates.VolumesService), templates.VolumesUnit{Address: h.Address, Directories: dirs})
+		steps = append(steps,
 			VolumeBackupDir(), step.Directory{Path: templates.VolumesWorkDir, Mode: 0o700, Whole: true}, step.Directory{Path: templates.ResticDir, Mode: 0o755, Whole: true},
 			unit, units.Volumes().Step(),
-		}
+		)
 		tasks := []plan.Task{p.forVolumes(h, "volumes", steps, cert.Task(h.Name), balancer.Task(h.Name))}
 		if err != nil || !h.Has(inventory.ControlPlane) {
 			return tasks, err

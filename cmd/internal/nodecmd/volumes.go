@@ -19,7 +19,7 @@ import (
 	"github.com/muster-project/muster/templates"
 )
 
-// volumes runs as a service on the nodes of a cluster with the add-on local-path. Its arguments are the add-on's directories.
+// volumes runs as a service on the nodes of a cluster with local volumes. Its arguments are the directories for new ones.
 func volumes(ctx context.Context, args []string, _ io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("volumes", flag.ContinueOnError)
 	listen := flags.String("listen", "", "address and port")

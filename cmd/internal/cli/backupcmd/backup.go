@@ -195,7 +195,7 @@ func downloadVolumes(ctx context.Context, c *session.Session, dir string, wanted
 		c.Say("The backups of %s are in %s.", prose.Plural(count, "volume"), filepath.Join(dir, mirror.Directory))
 		return err
 	}
-	if c.Backups().ManagesVolumes() && len(c.Inventory.Backup.Copies) == 0 {
+	if len(c.Inventory.Backup.Copies) == 0 {
 		if s, _ := volumes.ReadSurvey(c.Backups().Get(ctx)); len(s.Records) > 0 { // a download needs no API server
 			c.Warn("the file does not contain the local volumes: `muster backup download --volumes` saves their backups beside it")
 		}

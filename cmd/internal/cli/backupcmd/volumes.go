@@ -19,7 +19,7 @@ func NewVolumesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "volumes", Short: "List, move and restore local volumes",
 		Long: "List, move and restore local volumes.\n\n" +
-			"With the add-on local-path, each volume that is a directory of a node is backed up to another node, as configured by `backup:` in the inventory. " +
+			"Each volume that is a directory of a node is backed up to another node, as configured by `backup:` in the inventory. " +
 			"CLAIM is NAMESPACE/NAME, or a name that only one namespace has. See `muster help volumes-guide`.",
 	}
 	console.AddGroup(cmd, console.Changing, newMoveCommand(), newVolumeRestoreCommand())
