@@ -137,7 +137,7 @@ func chartArchive(data []byte) (problem, hint string) {
 
 func chartValues(text []byte) (problem, hint string) {
 	if problem := pastedProblem(text); problem != "" {
-		return problem, useSpace
+		return problem, yamlerror.NoBreakHint
 	}
 	if err := yaml.Unmarshal(text, new(map[string]yaml.Node)); err != nil {
 		return "is not a YAML mapping: " + strings.Join(strings.Fields(yamlerror.Locate(text, err).Error()), " "), ""

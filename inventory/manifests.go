@@ -10,6 +10,7 @@ import (
 	"github.com/muster-project/muster/internal/credentials/sops"
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/text/textfile"
+	"github.com/muster-project/muster/internal/text/yamlerror"
 )
 
 // manifests reads a list of files and directories. A directory is one attachment; see textfile.Join.
@@ -94,7 +95,7 @@ func manifest(text []byte) (problem, hint string) {
 		return "is encrypted with sops", "list it in the top-level key `manifests`"
 	case err != nil:
 		if problem := pastedProblem(text); problem != "" {
-			return problem, useSpace
+			return problem, yamlerror.NoBreakHint
 		}
 		return "is no manifest: " + err.Error(), want
 	case len(all) == 0:

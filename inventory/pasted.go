@@ -3,74 +3,25 @@
 package inventory
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"regexp"
-	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-project/muster/internal/text/yamlerror"
 )
 
-const (
-	noBreakSpace = "a no-break space (U+00A0)"
-	useSpace     = "replace each one with an ordinary space; text that is copied from a web page often has them"
-)
-
-// asSyntax matches a no-break space in a place where an ordinary one would be part of YAML's syntax.
-var asSyntax = regexp.MustCompile("(^|[: ]|^ *-)\u00a0|\u00a0(#|$)")
-
-// atEdge matches those that matter in a value on the line of its key. Within such a value, one is ordinary text.
-var atEdge = regexp.MustCompile("^\u00a0|\u00a0(#|$)")
-
-// pastedSpace returns the first line in which a no-break space changes the meaning of YAML, or 0. One in a comment, or in a
-// quoted or block text, is not counted.
-func pastedSpace(text []byte) int {
-	if !bytes.ContainsRune(text, '\u00a0') {
-		return 0
-	}
-	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var root yaml.Node
-		if err := documents.Decode(&root); errors.Is(err, io.EOF) {
-			return 0
-		} else if err != nil {
-			return slices.IndexFunc(bytes.Split(text, []byte("\n")), asSyntax.Match) + 1
-		}
-		if line := pastedIn(&root); line > 0 {
-			return line
-		}
-	}
-}
-
-func pastedIn(n *yaml.Node) int {
-	if n.Kind == yaml.ScalarNode && n.Style == 0 && asSyntax.MatchString(n.Value) {
-		return n.Line
-	}
-	for i, below := range n.Content {
-		besideKey := n.Kind == yaml.MappingNode && i%2 == 1 && below.Line == n.Content[i-1].Line
-		if besideKey && below.Kind == yaml.ScalarNode && !atEdge.MatchString(below.Value) {
-			continue
-		}
-		if line := pastedIn(below); line > 0 {
-			return line
-		}
-	}
-	return 0
-}
-
-// pastedProblem describes the result of pastedSpace for a file that the inventory refers to, or returns "".
+// pastedProblem describes the result of yamlerror.NoBreakSpace for a file that the inventory refers to, or returns "".
 func pastedProblem(text []byte) string {
-	if line := pastedSpace(text); line > 0 {
-		return fmt.Sprintf("has %s on line %d", noBreakSpace, line)
+	if line := yamlerror.NoBreakSpace(text); line > 0 {
+		return fmt.Sprintf("has %s on line %d", yamlerror.NoBreakProblem, line)
 	}
 	return ""
 }
 
 // typed is merged for a file that a person edits. A stored copy has to open whatever it has.
 func typed(data []byte) (*yaml.Node, *Fault) {
-	if line := pastedSpace(data); line > 0 {
-		return nil, &Fault{Line: line, Problem: noBreakSpace, Hint: useSpace}
+	if line := yamlerror.NoBreakSpace(data); line > 0 {
+		return nil, &Fault{Line: line, Problem: yamlerror.NoBreakProblem, Hint: yamlerror.NoBreakHint}
 	}
 	return merged(data)
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +50,11 @@ func isAddress(s string) bool {
 	return err == nil
 }
 
+func isPublic(address string) bool {
+	a, _ := netip.ParseAddr(address) // a name is not
+	return a.Is4() && a.IsGlobalUnicast() && !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
+}
+
 // addLabel adds a label, unless it follows from the host and its roles.
 func addLabel(h *draft.Host, key, value string) {
 	switch strings.TrimPrefix(key, "beta.") {
@@ -87,6 +93,9 @@ func (r *reading) completeHosts() {
 		if len(h.Address) > 0 && h.SSH.Host == h.Address[0] {
 			h.SSH.Host = ""
 		}
+		if slices.ContainsFunc(h.Address, isPublic) {
+			r.Note("A public address became the address of a node. If the machine has another address behind NAT, write that as address, and the public one as ssh.host.")
+		}
 		if h.SSH.Port == 22 {
 			h.SSH.Port = 0
 		}
@@ -120,4 +129,46 @@ func natural(a, b string) int {
 	text := func(s string) string { return strings.TrimRight(s, "0123456789") }
 	number := func(s string) int { n, _ := strconv.Atoi(s[len(text(s)):]); return n }
 	return cmp.Or(cmp.Compare(text(a), text(b)), cmp.Compare(number(a), number(b)), cmp.Compare(a, b))
+}
+
+// planeName matches the names of machines that get the control plane.
+var planeName = regexp.MustCompile(`control|master|(^|[-.])cp([-.\d]|$)`)
+
+// guessRoles assigns roles by the names of some machines.
+func (r *reading) guessRoles(names map[string]bool) {
+	var hosts []*draft.Host
+	for i := range r.Hosts {
+		if h := &r.Hosts[i]; len(h.Roles) == 0 && names[h.Name] {
+			hosts = append(hosts, h)
+		}
+	}
+	if len(hosts) == 0 {
+		return
+	}
+	r.Note("The roles are guessed from the names of the machines.")
+	for _, h := range hosts {
+		switch {
+		case slices.ContainsFunc(words(h.Name), notNode.MatchString):
+			r.Note(h.Name + " has no role, as its name is not that of a node: delete it, or give it one.")
+		case planeName.MatchString(h.Name):
+			h.Roles = []inventory.Role{inventory.ControlPlane}
+		case strings.Contains(h.Name, "etcd"):
+			r.etcd[h.Name] = true
+		default:
+			h.Roles = []inventory.Role{inventory.Worker}
+		}
+	}
+	for _, role := range []inventory.Role{inventory.ControlPlane, inventory.Worker} {
+		if slices.ContainsFunc(r.Hosts, func(h draft.Host) bool { return slices.Contains(h.Roles, role) }) {
+			continue
+		}
+		for _, h := range hosts {
+			if len(h.Roles) > 0 { // not only a member of etcd
+				h.Roles = append(h.Roles, role)
+				if role == inventory.ControlPlane {
+					break
+				}
+			}
+		}
+	}
 }

@@ -28,7 +28,7 @@ import (
 
 // Formats describes the files that Read accepts.
 const Formats = "an inventory of kubespray, a file of k0sctl, a configuration of kubeadm or its ConfigMap, " +
-	"the output of `kubectl get nodes -o yaml`, that of `terraform output -json`, or that of `vagrant ssh-config`"
+	"the output of `kubectl get nodes -o yaml`, that of `terraform output -json`, or an ssh_config such as that of `vagrant ssh-config`"
 
 // reading is a draft in the making.
 type reading struct {
@@ -77,14 +77,7 @@ func (r *reading) input(in io.Reader) error {
 
 func (r *reading) file(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		found := ansibleInventories(path)
-		if len(found) == 0 {
-			return errors.New("the directory has no hosts.yaml or inventory.ini: name the file of the inventory")
-		}
-		for _, other := range found[1:] {
-			r.Leave(other, "only "+found[0]+" of the directory is read; name the file to import another")
-		}
-		path = filepath.Join(path, found[0])
+		return r.directory(path)
 	}
 	text, err := textfile.ReadFile(path)
 	if err != nil {
@@ -102,30 +95,42 @@ func (r *reading) content(text, path string) error {
 	if outputs, ok := terraformOutputs([]byte(text)); ok {
 		return r.terraform(outputs)
 	}
-	docs, err := documents(text)
-	var inv *ansible.Inventory
-	switch {
-	case slices.ContainsFunc(docs, isObject):
-		return r.objects(docs)
-	case len(docs) == 1 && ansible.IsYAML(docs[0]):
-		inv, err = ansible.ParseYAML(docs[0])
-	case ansible.IsINI(text):
-		inv, err = ansible.ParseINI(text)
-	case vagrantStart.MatchString(text):
-		return r.vagrant(text, vagrantStart.FindStringIndex(text)[0])
-	case strings.HasPrefix(strings.TrimSpace(text), "{") && err != nil:
-		return fmt.Errorf("invalid or incomplete JSON: %s", strings.TrimPrefix(err.Error(), "yaml: "))
-	case err != nil && (strings.Contains(text, "hosts:") || strings.Contains(text, "apiVersion:")):
-		return fmt.Errorf("invalid YAML: %s", strings.TrimPrefix(err.Error(), "yaml: "))
-	case err != nil:
-		return fmt.Errorf("%w (as YAML: %s)", errFormat, strings.TrimPrefix(err.Error(), "yaml: "))
-	default:
-		return errFormat
-	}
-	if err != nil {
+	if err := invisible(text); err != nil {
 		return err
 	}
-	return r.kubespray(inv, path)
+	docs, err := documents(text)
+	if slices.ContainsFunc(docs, isObject) {
+		return r.objects(docs)
+	}
+	inv := ansible.New()
+	inv.File = r.source
+	is, invalid := readAnsible(inv, text, docs)
+	switch {
+	case invalid != nil:
+		return invalid
+	case is && path != "":
+		return r.kubespray(inv, filepath.Dir(path))
+	case is:
+		return r.kubespray(inv, "")
+	case sshHost.MatchString(text):
+		return r.sshConfig(text)
+	}
+	return unknownFormat(text, err)
+}
+
+// unknownFormat returns the error for a text, given that of reading it as YAML.
+func unknownFormat(text string, err error) error {
+	if err == nil {
+		return errFormat
+	}
+	switch problem := strings.TrimPrefix(err.Error(), "yaml: "); {
+	case strings.HasPrefix(strings.TrimSpace(text), "{"):
+		return fmt.Errorf("invalid or incomplete JSON: %s", problem)
+	case strings.Contains(text, "hosts:") || strings.Contains(text, "apiVersion:"):
+		return fmt.Errorf("invalid YAML: %s", problem)
+	default:
+		return fmt.Errorf("%w (as YAML: %s)", errFormat, problem)
+	}
 }
 
 func isObject(doc *yaml.Node) bool {
@@ -297,6 +302,7 @@ func (r *reading) complete() {
 	r.addMembers()
 	r.completeHosts()
 	r.ShareSSH()
+	r.notePlaceholders()
 }
 
 // left lists what was not read of a file.
@@ -304,14 +310,4 @@ func (r *reading) left(t tree, prefix string) {
 	for _, name := range t.rest(prefix) {
 		r.Leave(name, "")
 	}
-}
-
-// ansibleInventories returns the names of the inventories in a directory.
-func ansibleInventories(dir string) (names []string) {
-	for _, name := range []string{"hosts.yaml", "hosts.yml", "inventory.yaml", "inventory.yml", "inventory.ini", "hosts.ini", "hosts"} {
-		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
-			names = append(names, name)
-		}
-	}
-	return names
 }

@@ -22,6 +22,7 @@ func TestRead(t *testing.T) {
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no archives: %v", err)
 	}
+	top, _ := os.Getwd() // the golden files would be missing
 	for _, path := range archives {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			archive, err := txtar.ParseFile(path)
@@ -34,15 +35,17 @@ func TestRead(t *testing.T) {
 			}
 			var paths []string
 			for _, f := range archive.Files {
-				top, _, _ := strings.Cut(f.Name, "/")
-				if path := filepath.Join(dir, top); !slices.Contains(paths, path) {
+				first, _, _ := strings.Cut(f.Name, "/")
+				if path := filepath.Join(dir, first); !slices.Contains(paths, path) {
 					paths = append(paths, path)
 				}
 			}
+			t.Chdir(dir)
 			d, err := importer.Read(paths...)
-			if err != nil {
-				t.Fatal(err)
+			if _, missing := os.Stat("ran"); err != nil || missing == nil {
+				t.Fatalf("%v, or a command of the file has run", err)
 			}
+			t.Chdir(top)
 			faults := d.Settle()
 			got := string(d.Text())
 			if faults != nil {
@@ -60,8 +63,11 @@ func TestOtherFormats(t *testing.T) {
 		"apiVersion: apps/v1\nkind: Deployment": "this is Deployment apps/v1",
 		"apiVersion: v1\nkind: ConfigMap\ndata: {a: b}": "kubeadm-config",
 		`["10.0.0.1"]`:                              "terraform output -json",
-		"Host a\n HostName h\n Port x":              "line 3: Port x: write a number",
-		"\ufeffHost a\r\n HostName h\r\nHost a\r\n": "line 3: Host a does not name one more machine",
+		"Host a\n HostName h\n Port x":              "line 3: Bad port 'x'",
+		"all:\n  hosts:\n\u00a0   a:":               "line 3 has a no-break space",
+		"[kube_node]\na\u00a0ansible_host=10.0.0.1": "line 2 has a no-break space",
+		"Host\u00a0a\n HostName 10.0.0.1":           "line 1 has a no-break space",
+		"Host a\n HostName 10.0.0.1\u200b":          "line 2 has an invisible character (U+200B)",
 	} {
 		path := filepath.Join(t.TempDir(), "f")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -71,7 +77,7 @@ func TestOtherFormats(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
-	if _, err := importer.Read(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no hosts.yaml") {
+	if _, err := importer.Read(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no inventory of Ansible") {
 		t.Errorf("an empty directory: %v", err)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -34,19 +33,18 @@ func kubesprayRoles(h ansible.Host) (roles []inventory.Role) {
 	return roles
 }
 
-// kubespray reads an inventory of kubespray. path is that of its file, beside which the variables are.
-func (r *reading) kubespray(inv *ansible.Inventory, path string) error {
+// kubespray reads an inventory of kubespray. dir has its variables, or is empty.
+func (r *reading) kubespray(inv *ansible.Inventory, dir string) error {
 	// Its playbooks create these groups.
 	inv.GroupBy(planeGroups[0], planeGroups...)
 	inv.GroupBy(nodeGroups[0], nodeGroups...)
 	inv.GroupBy("k8s_cluster", planeGroups[0], nodeGroups[0])
-	var dir string
-	if absolute, err := filepath.Abs(path); path != "" && err == nil {
-		dir = filepath.Dir(absolute)
-		inv.ReadVars(dir)
-		if name := filepath.Base(filepath.Dir(path)); name != "sample" && name != "inventory" {
+	if absolute, err := filepath.Abs(dir); dir != "" && err == nil {
+		if name := filepath.Base(dir); name != "sample" && name != "inventory" {
 			defer r.cluster(name) // unless the variables have one
 		}
+		dir = absolute
+		inv.ReadVars(dir)
 	}
 	hosts, err := inv.Hosts()
 	if err != nil {
@@ -145,10 +143,8 @@ func (r *reading) kubesprayHost(v variables, bastion string) {
 		login.Bastion = cmp.Or(login.Bastion, bastion)
 	}
 	h := r.host(nodeName(v.host.Name), v.addresses(login.Host)...)
+	r.source = v.host.File
 	r.from(h, fmt.Sprintf("line %d", v.host.Line))
-	if a, _ := netip.ParseAddr(login.Host); a.Is4() && a.IsGlobalUnicast() && !a.IsPrivate() && v.host.Vars["ip"] == nil && slices.Contains(h.Address, login.Host) {
-		r.Note("A public ansible_host became the address of a node. If the machine has another address behind NAT, write that as address, and the public one as ssh.host.")
-	}
 	h.Roles, h.SSH = kubesprayRoles(v.host), login
 	if v.host.In("etcd") {
 		r.etcd[h.Name] = true

@@ -176,6 +176,29 @@ func machinesOf(v any, public bool) []machine {
 	return all
 }
 
+// The words of the attributes with a machine's address. Hetzner and DigitalOcean call the public one ipv4_address.
+var (
+	addressKey = regexp.MustCompile(`^((private|internal|default|primary|access|network|node|host|ip|ips|ipv4|v4|addr|address|addresses) )+$`)
+	publicKey  = regexp.MustCompile(`^(ipv4 address |((ip|ips|ipv4|v4|addr|address|addresses) )*(public|external|floating) ((ip|ips|ipv4|v4|addr|address|addresses) )*)$`)
+)
+
+// takeAddress removes the attribute with an address whose words match. It prefers one that says "private", and the first address of a list.
+func takeAddress(t tree, key *regexp.Regexp) string {
+	names := slices.Sorted(maps.Keys(t))
+	for _, private := range []bool{true, false} {
+		for _, name := range names {
+			all := texts(t[name])
+			if key.MatchString(strings.Join(words(name), " ")+" ") && slices.ContainsFunc(words(name), inside.MatchString) == private && len(all) > 0 {
+				if address, _, _ := strings.Cut(all[0], "/"); isAddress(address) && !strings.HasPrefix(address, "127.") {
+					t.take(name)
+					return address
+				}
+			}
+		}
+	}
+	return ""
+}
+
 func machineOf(v any, public bool) (machine, bool) {
 	if s, isText := v.(string); isText {
 		if public {
@@ -188,22 +211,9 @@ func machineOf(v any, public bool) (machine, bool) {
 		return machine{}, false
 	}
 	t = maps.Clone(t)
-	attribute := func(names ...string) string {
-		for _, name := range names {
-			if s := t.text(name); s != "" {
-				return s
-			}
-		}
-		return ""
-	}
-	m := machine{
-		name:    attribute("name", "hostname"),
-		private: attribute("private_ip", "private", "private_address", "private_ip_address", "internal_ip", "ip", "address", "access_ip_v4"),
-		public:  attribute("public_ip", "public", "public_address", "public_ip_address", "external_ip", "ipv4_address"),
-		zone:    attribute("zone", "availability_zone"),
-		role:    attribute("role"),
-		rest:    slices.Sorted(maps.Keys(t)),
-	}
+	m := machine{name: cmp.Or(t.text("name"), t.text("hostname")), zone: cmp.Or(t.text("zone"), t.text("availability_zone")), role: t.text("role")}
+	m.public, m.private = takeAddress(t, publicKey), takeAddress(t, addressKey)
+	m.rest = slices.Sorted(maps.Keys(t))
 	if tags, ok := asTree(t["tags"]); ok && m.name == "" {
 		m.name = text(tags["Name"])
 	}

@@ -145,9 +145,6 @@ func (r *reading) machine(name string, m machine, role inventory.Role, o output)
 	if addRole(h, role); role == inventory.Etcd {
 		r.etcd[name] = true
 	}
-	if slices.Contains(h.Address, m.public) {
-		r.Note(o.name + " has no private counterpart, so the cluster uses the public address.")
-	}
 }
 
 // numbered returns the name of a host that has none.

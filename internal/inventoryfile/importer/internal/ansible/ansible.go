@@ -22,7 +22,8 @@ type Vars = map[string]any
 // Host is a host with all that it inherits.
 type Host struct {
 	Name   string
-	Line   int      // of its first mention
+	File   string // of its first mention
+	Line   int
 	Groups []string // in the order in which their variables apply
 	Vars   Vars
 }
@@ -32,17 +33,21 @@ func (h Host) In(groups ...string) bool {
 	return slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(groups, g) })
 }
 
-// Inventory is the content of an inventory file.
+// Inventory is the content of inventory files.
 type Inventory struct {
 	// Unread names what was skipped.
 	Unread []string
+	// File is the name of the one that is being read.
+	File string
 
 	hosts, groups map[string]*entry
 }
 
 // entry is a host or a group.
 type entry struct {
+	file         string
 	line         int
+	defined      bool // of a group: it is more than mentioned
 	parents      map[string]bool
 	vars, inFile Vars // of the inventory, and of group_vars or host_vars
 	depth        int  // of a group: the longest way to all
@@ -58,7 +63,8 @@ func newEntry(line int) *entry {
 	return &entry{line: line, parents: map[string]bool{}, vars: Vars{}, inFile: Vars{}}
 }
 
-func newInventory() *Inventory {
+// New returns an empty inventory.
+func New() *Inventory {
 	return &Inventory{hosts: map[string]*entry{}, groups: map[string]*entry{all: newEntry(0), ungrouped: newEntry(0)}}
 }
 
@@ -78,7 +84,8 @@ func (inv *Inventory) add(group, pattern string, line int, vars Vars) error {
 	}
 	for _, name := range names {
 		if inv.hosts[name] == nil {
-			if inv.hosts[name] = newEntry(line); port != 0 {
+			inv.hosts[name] = newEntry(line)
+			if inv.hosts[name].file = inv.File; port != 0 {
 				inv.hosts[name].vars["ansible_port"] = port
 			}
 		}
@@ -94,7 +101,7 @@ func (inv *Inventory) add(group, pattern string, line int, vars Vars) error {
 
 // GroupBy adds the hosts of other groups to a group, as the module group_by does in a playbook.
 func (inv *Inventory) GroupBy(group string, others ...string) {
-	inv.group(group)
+	inv.group(group).defined = true
 	for _, h := range inv.hosts {
 		if (Host{Groups: inv.ancestors(h)}).In(others...) {
 			h.parents[group] = true
@@ -156,11 +163,14 @@ func (inv *Inventory) Hosts() ([]Host, error) {
 		if err := inv.measure(name); err != nil {
 			return nil, err
 		}
+		if !inv.groups[name].defined && name != all && name != ungrouped {
+			inv.Unread = append(inv.Unread, "the hosts of group "+name+", which the file does not define")
+		}
 	}
 	var hosts []Host
 	for _, name := range slices.Sorted(maps.Keys(inv.hosts)) {
 		own := inv.hosts[name]
-		h := Host{Name: name, Line: own.line, Groups: inv.ancestors(own), Vars: Vars{}}
+		h := Host{Name: name, File: own.file, Line: own.line, Groups: inv.ancestors(own), Vars: Vars{}}
 		slices.SortFunc(h.Groups, func(a, b string) int {
 			x, y := inv.groups[a], inv.groups[b]
 			return cmp.Or(cmp.Compare(x.depth, y.depth), cmp.Compare(x.priority(), y.priority()), cmp.Compare(a, b))

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,25 @@ import (
 
 // extensions are tried in this order, and only the first match is read.
 var extensions = []string{"", ".yml", ".yaml", ".json"}
+
+// notInventory matches the names that Ansible skips in a directory (IGNORED in inventory/manager.py).
+var notInventory = regexp.MustCompile(`^\.|^(host_vars|group_vars|vars_plugins)$|~$|\.(pyc|pyo|swp|bak|rpm|md|txt|rst|orig|cfg|retry)$`)
+
+// Files returns those that Ansible reads in a directory and below, in its order.
+func Files(dir string) (names []string, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		switch skips := name != "." && notInventory.MatchString(filepath.Base(name)); {
+		case err != nil:
+			return err
+		case skips && e.IsDir():
+			return fs.SkipDir
+		case !skips && !e.IsDir():
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names, err
+}
 
 // ReadVars reads group_vars and host_vars in the directory of the inventory.
 func (inv *Inventory) ReadVars(dir string) {
@@ -84,6 +104,9 @@ func readFile(path string, to Vars) error {
 	}
 	if strings.HasPrefix(text, vault) {
 		return errors.New("encrypted")
+	}
+	if line := yamlerror.NoBreakSpace([]byte(text)); line > 0 {
+		return fmt.Errorf("line %d has %s", line, yamlerror.NoBreakProblem)
 	}
 	for dec := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var doc yaml.Node

@@ -23,10 +23,9 @@ var (
 // IsINI reports whether a text has a section.
 func IsINI(text string) bool { return section.MatchString(text) }
 
-// ParseINI reads an inventory in the INI format.
-func ParseINI(text string) (*Inventory, error) {
-	inv, group, kind := newInventory(), ungrouped, "hosts"
-	defined := map[string]bool{all: true, ungrouped: true}
+// ReadINI adds a file in the INI format.
+func (inv *Inventory) ReadINI(text string) error {
+	group, kind := ungrouped, "hosts"
 	for i, line := range strings.Split(text, "\n") {
 		var err error
 		line = strings.TrimSpace(line)
@@ -34,8 +33,8 @@ func ParseINI(text string) (*Inventory, error) {
 		case line == "" || line[0] == '#' || line[0] == ';':
 		case m != nil:
 			group, kind = m[1], cmp.Or(m[2], "hosts")
-			inv.group(group)
-			defined[group] = defined[group] || kind != "vars"
+			g := inv.group(group)
+			g.defined = g.defined || kind != "vars"
 			if kind != "hosts" && kind != "children" && kind != "vars" {
 				err = fmt.Errorf("unknown section type %q: write children or vars", kind)
 			}
@@ -47,15 +46,10 @@ func ParseINI(text string) (*Inventory, error) {
 			err = inv.member(group, kind == "children", line, i+1)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
+			return fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(inv.groups)) {
-		if !defined[name] {
-			inv.Unread = append(inv.Unread, "the hosts of group "+name+", which the file does not define")
-		}
-	}
-	return inv, nil
+	return nil
 }
 
 // member reads a line with a host or a child of a group.

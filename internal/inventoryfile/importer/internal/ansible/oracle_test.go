@@ -141,11 +141,12 @@ func TestReadsAsAnsibleDoes(t *testing.T) {
 			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
 			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
-		fromINI, err := ParseINI(files["hosts.ini"])
+		fromINI, fromYAML := New(), New()
+		err := fromINI.ReadINI(files["hosts.ini"])
 		must(t, err)
 		var doc yaml.Node
 		must(t, yaml.Unmarshal([]byte(files["hosts.yaml"]), &doc))
-		fromYAML, err := ParseYAML(doc.Content[0])
+		err = fromYAML.ReadYAML(doc.Content[0])
 		must(t, err)
 		for name, inv := range map[string]*Inventory{"hosts.ini": fromINI, "hosts.yaml": fromYAML} {
 			inv.ReadVars(dir)

@@ -29,18 +29,19 @@ func IsYAML(root *yaml.Node) bool {
 	})
 }
 
-// ParseYAML reads an inventory in the YAML format.
-func ParseYAML(root *yaml.Node) (*Inventory, error) {
+// ReadYAML adds a file in the YAML format.
+func (inv *Inventory) ReadYAML(root *yaml.Node) error {
 	if err := yamlmerge.Resolve(root); err != nil {
-		return nil, err
+		return err
 	}
-	w := walker{Inventory: newInventory()}
-	return w.Inventory, w.children(all, root)
+	w := walker{Inventory: inv}
+	return w.children(all, root)
 }
 
 func (w *walker) children(parent string, groups *yaml.Node) error {
 	return w.each(groups, func(name, group *yaml.Node) error {
-		w.group(name.Value).parents[parent] = true
+		g := w.group(name.Value)
+		g.parents[parent], g.defined = true, true
 		return w.each(group, func(key, value *yaml.Node) error { return w.part(name.Value, key, value) })
 	})
 }
