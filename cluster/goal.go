@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/credentials/sops"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube/kustomization/render"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
@@ -104,7 +105,7 @@ func (c *Cluster) phases(s State, joining ...string) phases.Cluster {
 	inv := c.Inventory
 	inv.Backup.Volumes = *cmp.Or(s.backsUpVolumes, new(s.managesVolumes()))
 	return s.revoked(phases.Cluster{
-		Decrypt:   decrypt,
+		Decrypt: decrypt, Kustomize: render.Manifest,
 		Inventory: inv, Artifacts: c.Artifacts, Facts: s.Facts, Time: s.Time, Down: s.down(c.Inventory),
 		Unlisted: union(query.Unlisted(c.Inventory, s.Nodes, s.Members), former), Former: former,
 		BackupRecipients: c.recipients(s), BackupTokens: c.operator.tokens,

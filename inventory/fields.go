@@ -160,6 +160,9 @@ func (r *reader) hostAddress(v value) netip.Addr {
 			hint = fmt.Sprintf("write %s", p.Addr())
 		} else if _, ok := parseRange(s); ok || numberRange.MatchString(s) {
 			hint = "a range of addresses needs a range of names, such as w-[1-9]"
+			if strings.HasPrefix(v.path, "pools[") {
+				hint = "write one entry for each machine"
+			}
 		} else if login, ok := ParseJump(s); ok && login.User != "" {
 			hint = fmt.Sprintf("write the IP address alone, and ssh: {user: %s}", login.User)
 		} else if ok && strings.ContainsFunc(s, unicode.IsLetter) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/kustomization"
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/internal/text/yamlerror"
@@ -26,8 +27,27 @@ func (r *reader) manifests(v value) (all []Attachment) {
 	return all
 }
 
-// directory reads the files that `kubectl apply -f` would.
+// kustomized reads the files that `kubectl apply -k` would, as one archive.
+func (r *reader) kustomized(v value, dir, file string) Attachment {
+	a := Attachment{Path: path.Clean(dir)}
+	files, paths, err := kustomization.Read(file, maxAttachment)
+	if err == nil {
+		a.Text, err = files.Pack()
+	}
+	if err != nil {
+		r.fault(v.path, "", "the kustomization in %s: %v", dir, err)
+	} else if len(a.Text) > maxAttachment {
+		r.fault(v.path, "split the kustomization", "the files of %s are larger than %d MiB", dir, maxAttachment>>20)
+	}
+	a.Private = slices.ContainsFunc(paths, r.isPrivate)
+	return a
+}
+
+// directory reads the files that `kubectl apply -f` would, unless it has a kustomization.
 func (r *reader) directory(v value, dir string) Attachment {
+	if file := kustomization.In(inDir(r.dir, dir)); file != "" {
+		return r.kustomized(v, dir, file)
+	}
 	a := Attachment{Path: path.Clean(dir)}
 	entries, err := os.ReadDir(inDir(r.dir, dir))
 	if err != nil {
@@ -62,6 +82,12 @@ func (r *reader) directory(v value, dir string) Attachment {
 
 // manifestParts is manifest for a file or a directory. Encrypted files are checked when they are decrypted.
 func manifestParts(text []byte) (problem, hint string) {
+	if kustomization.IsPacked(string(text)) { // as a restore writes it
+		if _, err := kustomization.Unpack(string(text)); err != nil {
+			return "cannot be read: " + err.Error(), "unpack it, and list its directory"
+		}
+		return "", ""
+	}
 	empty := 0
 	parts := textfile.Split(string(text))
 	for _, part := range parts {

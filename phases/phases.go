@@ -20,6 +20,7 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/kube/kustomization"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/certstep"
@@ -123,6 +124,8 @@ type Cluster struct {
 
 	// Decrypt returns the plain text of a file that sops has encrypted. If it is nil, such files are refused.
 	Decrypt func(text string) (string, error) `json:"-"`
+	// Kustomize returns the manifest of a kustomization. If it is nil, these are refused.
+	Kustomize func(kustomization.Files) (string, error) `json:"-"`
 
 	arch string // see On
 }

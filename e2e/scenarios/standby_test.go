@@ -100,7 +100,12 @@ func failOver(r *runbook, second string) {
 func switchBack(r *runbook, second, bare string) {
 	const running = "systemctl is-active etcd kubelet kube-apiserver containerd | sort -u; ls /sys/fs/cgroup/kubepods.slice 2>/dev/null | grep -c '^kubepods' || true"
 	must(r.t, r.lab.Start(r.t.Context(), "cp-1"))
-	r.await("muster etcd members", "healthy") // for the last backup
+	eventually(r.t, 2*time.Minute, "etcd runs, for the last backup", func() error {
+		if members := r.run(r.t, "muster", "", "etcd", "members"); !strings.Contains(members.stdout, "healthy") {
+			return errors.New(members.String())
+		}
+		return nil
+	})
 	r.do("muster reset -f muster.yaml --yes")
 	r.do("muster kubeconfig -f standby.yaml")
 	r.kubectl(r.t, "create", "configmap", "after", "--from-literal=text=1")

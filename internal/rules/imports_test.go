@@ -204,6 +204,7 @@ func TestLibrariesHaveOneOwner(t *testing.T) {
 		"github.com/spf13/cobra":                 {"cmd/internal/cli", "cmd/internal/storagecmd", "internal/daemon/etcd/daemon"},
 		"github.com/minio/minio-go":              {"internal/backupcopy/target"},
 		"github.com/pkg/sftp":                    {"internal/backupcopy/target"},
+		"sigs.k8s.io/kustomize":                  {"internal/kube/kustomization/render"},
 		"golang.org/x/vuln":                      {"internal/goprogram/vulnerability"},
 	}
 	for _, p := range list(t, "./...") {

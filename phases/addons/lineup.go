@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/credentials/secret"
 	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/kustomization"
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/manifeststep"
@@ -57,17 +59,56 @@ func (l *lineup) plain(name, text string) string {
 	return plain
 }
 
-// objectsOf returns the objects of a file in their order, or those of a directory with its definitions and namespaces first.
+// plainManifest is plain for a file of objects. Plans show the content of all other kinds than Secrets, and an error of the parser may quote a value.
+func (l *lineup) plainManifest(name, written string) (string, error) {
+	text := l.plain(name, written)
+	if text == written {
+		return text, nil
+	}
+	if _, err := objects.Parse(text); err != nil || slices.ContainsFunc(sops.Kinds(written, text), func(kind string) bool { return kind != "Secret" }) {
+		return "", fmt.Errorf("%s: it has encrypted values outside of a valid Secret: move the other objects into a file that is not encrypted", name)
+	}
+	return text, nil
+}
+
+// kustomized returns the objects of a kustomization, or none after it has recorded why they cannot be read.
+func (l *lineup) kustomized(file inventory.Attachment) ([]objects.Object, error) {
+	files, err := kustomization.Unpack(file.Text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file.Path, err)
+	}
+	decrypted := false
+	for _, name := range slices.Sorted(maps.Keys(files.Content)) {
+		decrypted = decrypted || sops.Encrypted(files.Content[name])
+		if files.Content[name], err = l.plainManifest(name, files.Content[name]); err != nil {
+			return nil, err
+		}
+	}
+	text, err := "", errors.New("it is a kustomization")
+	if l.c.Kustomize != nil && l.accepted.Unreadable == "" {
+		if text, err = l.c.Kustomize(files); err != nil && decrypted {
+			err = errors.New("the kustomization is invalid, and the error may contain decrypted values: run `kubectl kustomize` with the directory")
+		}
+	}
+	if err != nil { // which must not stop a restore
+		l.accepted.Unreadable = cmp.Or(l.accepted.Unreadable, file.Path+": "+err.Error())
+	}
+	return objects.Parse(text)
+}
+
+// objectsOf returns the objects of a file or a kustomization in their order, or those of a directory with its definitions and namespaces first.
 func (l *lineup) objectsOf(file inventory.Attachment) ([]objects.Object, error) {
+	if kustomization.IsPacked(file.Text) {
+		return l.kustomized(file)
+	}
 	var first, rest []objects.Object
 	for _, part := range textfile.Split(file.Text) {
 		name := path.Join(file.Path, part.Name)
-		text := l.plain(name, part.Text)
-		all, err := objects.Parse(text)
-		// Plans show the content of all other kinds, and an error of the parser may quote a value.
-		if text != part.Text && (err != nil || slices.ContainsFunc(sops.Kinds(part.Text, text), func(kind string) bool { return kind != "Secret" })) {
-			err = errors.New("it has encrypted values outside of a valid Secret: move the other objects into a file that is not encrypted")
+		text, err := l.plainManifest(name, part.Text)
+		if err != nil {
+			return nil, err
 		}
+		all, err := objects.Parse(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

@@ -3,16 +3,20 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/kube/kustomization/render"
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases/all"
+	"github.com/muster-project/muster/plan"
 )
 
 func TestExampleFiles(t *testing.T) {
@@ -36,9 +40,13 @@ func TestExampleFiles(t *testing.T) {
 		if c.Inventory, err = inventoryfile.Read(file); err != nil {
 			t.Fatal(err)
 		}
-		c.Kubernetes = bundled
-		if _, err := all.Plan(c); err != nil {
+		c.Kubernetes, c.Kustomize = bundled, render.Manifest
+		p, err := all.Plan(c)
+		if err != nil {
 			t.Errorf("%s: %v", file, err)
+		}
+		if len(c.Settings.Manifests) > 0 && !slices.ContainsFunc(p.Tasks, func(t plan.Task) bool { return strings.Contains(fmt.Sprint(t.Steps), "StatefulSet shop/db") }) {
+			t.Errorf("%s: the plan lacks the database", file)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-project/muster/internal/credentials/sops"
+	"github.com/muster-project/muster/internal/kube/kustomization/render"
 	"github.com/muster-project/muster/internal/kube/objects"
 	"github.com/muster-project/muster/internal/text/textfile"
 	"github.com/muster-project/muster/inventory"
@@ -30,7 +31,11 @@ func Of(ctx context.Context, inv inventory.Inventory) ([]string, error) {
 	}
 	var all []string
 	for _, f := range files {
-		for _, part := range textfile.Split(f.Text) {
+		text, err := render.Attachment(f.Text)
+		if err != nil {
+			return nil, fmt.Errorf("find the images in %s: %w", f.Path, err)
+		}
+		for _, part := range textfile.Split(text) {
 			found, err := inManifest(part.Text)
 			if err != nil {
 				return nil, fmt.Errorf("find the images in %s: %w", f.Path, err)

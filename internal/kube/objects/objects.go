@@ -122,7 +122,7 @@ var (
 // explain recognizes the files that another program has to turn into a manifest.
 func explain(text string, err error) error {
 	if kustomization.MatchString(text) {
-		return errors.New("it is a kustomization, which `kubectl kustomize` turns into a manifest")
+		return errors.New("it is a kustomization: list its directory under the key manifests, or use the output of `kubectl kustomize`")
 	}
 	if at := placeholder.FindStringIndex(text); at != nil {
 		return fmt.Errorf("%w; line %d looks like a template that was not rendered", err, strings.Count(text[:at[0]], "\n")+1)

@@ -18,6 +18,9 @@ import (
 	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/inventoryfile"
+	"github.com/muster-project/muster/internal/kube/kustomization/render"
+	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/workerpool/poolplan"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -54,10 +57,42 @@ func (o *inventoryCheckOptions) run(_ context.Context, s console.Streams, _ []st
 			s.Warn(fmt.Sprintf("an archive of images is missing (%v): `muster images save --to FILE` creates one", err))
 		}
 	}
+	if err == nil {
+		warnOfPoolKeys(s, inv)
+		if faults := laterFaults(inv); faults != nil {
+			err = fmt.Errorf("%s: %w", o.File, faults)
+		}
+	}
 	if report := reportInventory(s.Out, o.Output, o.File, inv, err); report != nil {
 		return report
 	}
 	return err
+}
+
+// laterFaults returns those that do not keep an inventory from being read, but that a run would meet.
+func laterFaults(inv inventory.Inventory) (faults inventory.Faults) {
+	for _, file := range inv.Settings.AllManifests() {
+		if _, err := render.Attachment(file.Text); err != nil {
+			faults = append(faults, inventory.Fault{Path: "manifests", Problem: fmt.Sprintf("the kustomization in %s: %v", file.Path, err)})
+		}
+	}
+	for i, p := range inv.Pools {
+		for _, subnet := range p.Subnets {
+			if free := subnet.Addr().BitLen() - subnet.Bits(); free < 31 && p.Max > 1<<free {
+				problem := fmt.Sprintf("max is %d, and %s has only %d addresses", p.Max, subnet, 1<<free)
+				faults = append(faults, inventory.Fault{Path: fmt.Sprintf("pools[%d].max", i), Problem: problem, Hint: "lower it, or write a larger subnet"})
+			}
+		}
+	}
+	return faults
+}
+
+// warnOfPoolKeys returns no error, as a computer that only checks the file need not have the keys.
+func warnOfPoolKeys(s console.Streams, inv inventory.Inventory) {
+	home, _ := os.UserHomeDir() // a key below it is then missing
+	if _, err := poolplan.ReadSecrets(inventory.Inventory{Pools: inv.Pools}, home); err != nil {
+		s.Warn(err.Error())
+	}
 }
 
 // warnOfVariables names paths for SSH that look as if a shell or a template should expand them.
@@ -139,7 +174,10 @@ func reportInventory(out io.Writer, output console.Format, path string, inv inve
 	if err != nil {
 		return nil
 	}
-	return console.Streams{Out: out}.Resultf("%s: no errors; cluster %s, Kubernetes %s, %d hosts (control-plane %d, etcd %d, worker %d)", path, inv.Cluster, inv.Kubernetes,
-		len(inv.Hosts), len(inv.WithRole(inventory.ControlPlane)), len(inv.WithRole(inventory.Etcd)), len(inv.WithRole(inventory.Worker)))
-
+	var pools string
+	for _, p := range inv.Pools {
+		pools += fmt.Sprintf(", pool %s (%d to %d nodes)", p.Name, p.Min, p.Max)
+	}
+	return console.Streams{Out: out}.Resultf("%s: no errors; cluster %s, Kubernetes %s, %s (control-plane %d, etcd %d, worker %d)%s", path, inv.Cluster, inv.Kubernetes,
+		prose.Plural(len(inv.Hosts), "host"), len(inv.WithRole(inventory.ControlPlane)), len(inv.WithRole(inventory.Etcd)), len(inv.WithRole(inventory.Worker)), pools)
 }

@@ -71,7 +71,7 @@ func synonyms() map[string]string {
 		"maintenance.md#drain-a-host-for-maintenance":     {"cordon", "drain"},
 		"maintenance.md#replacing-a-host":                 {"replace-guide"},
 		"maintenance.md#upgrades-of-the-operating-system": {"reboot", "rolling-guide"},
-		"manifests.md":                                    {"helm"},
+		"manifests.md":                                    {"helm", "kustomize"},
 		"monitoring.md":                                   {"metrics", "prometheus"},
 		"network.md":                                      {"networking"},
 		"network.md#another-pod-network-cni":              {"cni"},
