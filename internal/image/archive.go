@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"github.com/muster-project/muster/internal/image/imagearchive"
@@ -68,9 +71,36 @@ func ociLayout(dir, name string) ([]Image, error) {
 		if err != nil {
 			return nil, err
 		}
+		if platforms, is := i.content.(v1.ImageIndex); is {
+			i.content = withoutUnsaved(dir, platforms)
+		}
 		all = append(all, i)
 	}
 	return all, nil
+}
+
+// withoutUnsaved removes the platforms whose files are not in a layout. With containerd's store, `docker save` writes the registry's whole index.
+func withoutUnsaved(dir string, index v1.ImageIndex) v1.ImageIndex {
+	lacks := func(d v1.Descriptor) bool {
+		_, err := os.Stat(filepath.Join(dir, "blobs", d.Digest.Algorithm, d.Digest.Hex))
+		return err != nil
+	}
+	unsaved := func(d v1.Descriptor) bool {
+		if lacks(d) || !d.MediaType.IsImage() {
+			return lacks(d)
+		}
+		one, err := index.Image(d.Digest)
+		if err != nil {
+			return false // the push reports it
+		}
+		m, err := one.Manifest()
+		return err == nil && (lacks(m.Config) || len(m.Layers) > 0 && !slices.ContainsFunc(m.Layers, func(layer v1.Descriptor) bool { return !lacks(layer) }))
+	}
+	m, err := index.IndexManifest()
+	if err != nil || !slices.ContainsFunc(m.Manifests, unsaved) || !slices.ContainsFunc(m.Manifests, func(d v1.Descriptor) bool { return !unsaved(d) }) {
+		return index // with its digest
+	}
+	return mutate.RemoveManifests(index, unsaved)
 }
 
 // dockerArchive reads what `docker save` has written before Docker 25.

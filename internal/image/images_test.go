@@ -5,6 +5,7 @@ package image_test
 import (
 	"archive/tar"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
@@ -168,6 +169,24 @@ func TestPush(t *testing.T) {
 	}
 	if n, err := push(t, to, dir, "other:2", false); err != nil || n != 1 {
 		t.Errorf("with another name: %d images, %v", n, err)
+	}
+}
+
+func TestPushOfAnIndexWithOneSavedPlatform(t *testing.T) {
+	to, _ := cluster(t)
+	dir, digest := ociLayout(t, "io.containerd.image.name", "docker.io/library/nginx:1")
+	blob := func(h v1.Hash) string { return filepath.Join(dir, "blobs", h.Algorithm, h.Hex) }
+	text, err := os.ReadFile(blob(digest))
+	var index v1.IndexManifest
+	if err := errors.Join(err, json.Unmarshal(text, &index)); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(blob(index.Manifests[1].Digest)); err != nil {
+		t.Fatal(err)
+	}
+	_, err = push(t, to, packed(t, dir), "", false)
+	if all, _ := to.List(t.Context()); err != nil || len(all) != 1 || len(all[0].Platforms) != 1 {
+		t.Errorf("%+v, %v", all, err)
 	}
 }
 
