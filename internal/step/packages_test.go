@@ -62,6 +62,7 @@ func TestPackagesWaitOnlyForOthers(t *testing.T) {
 		if time.Since(begun) < time.Minute {
 			t.Error("it has not waited for cloud-init")
 		}
+		execute(w, withPackageManager(w, "dnf", "Transaction failed: Failed to obtain rpm transaction lock. Another transaction is in progress."))
 		err := withPackageManager(w, "dnf", "Unable to find a match").Do(t.Context(), w.Host)
 		if !strings.HasPrefix(fmt.Sprint(err), "dnf cannot install nftables: Unable to find a match") {
 			t.Error(err)

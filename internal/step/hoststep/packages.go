@@ -100,8 +100,8 @@ func (p Packages) DoReporting(ctx context.Context, h *host.Host, report func(str
 	return h.WriteFile(PackagesPath, 0o600, "", strings.NewReader(earlier+strings.Join(missing, "\n")+"\n"))
 }
 
-// packageLock matches the errors of apt and zypper while another process has their lock. dnf waits by itself.
-var packageLock = regexp.MustCompile(`Could not get lock|System management is locked`)
+// packageLock matches the errors of apt, zypper and dnf 5 while another process has their lock. dnf 4 waits by itself.
+var packageLock = regexp.MustCompile(`Could not get lock|System management is locked|Failed to obtain rpm transaction lock`)
 
 func (p Packages) install(ctx context.Context, h *host.Host, names []string) error {
 	var stale error
@@ -114,6 +114,11 @@ func (p Packages) install(ctx context.Context, h *host.Host, names []string) err
 		args = []string{"--non-interactive", "install", "--no-recommends"}
 	}
 	err := p.run(ctx, h, append(args, names...)...)
+	if err != nil && p.Manager == "zypper" { // which exits with 106 after an install if it has skipped a repository
+		if installed, _ := p.Done(ctx, h); installed {
+			err = nil
+		}
+	}
 	if err != nil {
 		return errors.Join(err, stale)
 	}
