@@ -5,10 +5,13 @@ package build
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-project/muster/internal/bundle"
@@ -121,20 +124,24 @@ func (f fetch) required(ctx context.Context, r recipe) (recipe, error) {
 	return f.replace(r), nil
 }
 
-// ifAvailable downloads a release whose first file is there, with a checksum.
+// ifAvailable downloads a release unless its first file or its checksum is missing, or there is no network.
+// A server that is busy or slow is no reason for half an hour of compiling.
 func (f fetch) ifAvailable(ctx context.Context, r recipe) (recipe, error) {
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errNoAnswer)
 	defer cancel()
-	if err := f.origin.Check(ctx, f.files[0].path); err != nil {
-		return r, err
+	err := f.origin.Check(ctx, f.files[0].path)
+	if err == nil {
+		_, err = f.checksum(ctx, f.files[0])
 	}
-	if _, err := f.checksum(ctx, f.files[0]); err != nil {
+	if slow := ctx.Err() != nil && connected.Load(); err != nil && !slow && !errors.Is(err, download.ErrBusy) {
 		return r, err
 	}
 	return f.replace(r), nil
 }
 
-// dropShell leaves busybox out of the sample's image on a computer without apt, or whose apt lacks the package for
+// dropShell leaves busybox out of the sample's image on a computer without apt, or whose apt cannot get the package for
 // the hosts' architecture. A bundle that is compiled whole on Debian has to be reproducible, and fails instead.
 func (b builder) dropShell(ctx context.Context, recipes []recipe) {
 	if computer.UsesApt() && !slices.ContainsFunc(recipes, func(r recipe) bool { return r.downloaded }) {
@@ -144,9 +151,19 @@ func (b builder) dropShell(ctx context.Context, recipes []recipe) {
 		if r.plain != "agnhost" {
 			continue
 		}
-		if _, err := busybox().inputs(ctx, b.workshop.on(r.arch)); err != nil {
+		if !b.isCached(ctx, r) && !hasBusybox(ctx, b.workshop.on(r.arch)) {
 			recipes[i] = withoutShell(r)
 			b.options.Progress(Event{Stage: Noted, Reason: "the sample's image " + r.name + " gets no shell, which needs Debian's package busybox-static"})
 		}
 	}
+}
+
+// hasBusybox tries the download, as Debian deletes the files that an old list of packages names.
+func hasBusybox(ctx context.Context, w *workshop) bool {
+	dir, remove, err := w.temp()
+	if err != nil {
+		return false
+	}
+	defer remove()
+	return busybox().make(ctx, w, dir) == nil
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -184,5 +185,45 @@ func TestBusyboxWithAndWithoutMergedUsr(t *testing.T) {
 		if err := busybox().make(t.Context(), &workshop{cache: dir}, dir); err != nil {
 			t.Errorf("%s: %v", bin, err)
 		}
+	}
+}
+
+// overloaded answers the first requests with 429.
+type overloaded struct{ refusals atomic.Int32 }
+
+func (o *overloaded) RoundTrip(*http.Request) (*http.Response, error) {
+	if o.refusals.Add(-1) >= 0 {
+		return &http.Response{StatusCode: http.StatusTooManyRequests, Body: http.NoBody}, nil
+	}
+	return &http.Response{StatusCode: http.StatusNotFound, Body: http.NoBody}, nil
+}
+
+func TestOnlyAMissingFileIsCompiled(t *testing.T) {
+	t.Setenv(download.MirrorVariable, "")
+	o := newYard(t).options
+	for refusals, downloaded := range map[int32]bool{2: false, 100: true} {
+		server := &overloaded{}
+		server.refusals.Store(refusals)
+		o.Download, o.Client = true, &http.Client{Transport: server}
+		synctest.Test(t, func(t *testing.T) {
+			got, err := builder{o, &workshop{}, cache{o.Cache}}.chooseMakers(t.Context(), []recipe{released()})
+			if err != nil || got[0].downloaded != downloaded {
+				t.Errorf("after %d refusals: %+v, %v", refusals, got, err)
+			}
+		})
+	}
+}
+
+func TestAnOldListOfPackagesHasNoBusybox(t *testing.T) {
+	dir := t.TempDir()
+	const script = `#!/bin/sh
+test "$1" = --print-uris && echo "'http://mirror.invalid/b.deb' b.deb 1 SHA256:0"`
+	if err := os.WriteFile(filepath.Join(dir, "apt-get"), []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	w := &workshop{cache: dir}
+	if _, err := busybox().inputs(t.Context(), w); err != nil || hasBusybox(t.Context(), w) {
+		t.Errorf("the list has the package (%v), and its download must fail", err)
 	}
 }

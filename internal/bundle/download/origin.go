@@ -16,6 +16,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/muster-project/muster/internal/poll"
 )
 
 // Origin is the source of release files: a directory or a web server.
@@ -28,6 +31,9 @@ type Origin struct {
 
 // MirrorVariable is the environment variable with the directory or URL of a mirror.
 const MirrorVariable = "MUSTER_MIRROR"
+
+// ErrBusy reports that a server has no answer for now.
+var ErrBusy = errors.New("try again later")
 
 // ErrNotFound reports that an origin lacks a file.
 var ErrNotFound = errors.New("not found")
@@ -106,9 +112,17 @@ func (o Origin) Name(path string) string {
 	return o.address(path).Redacted()
 }
 
-// open opens a file at an offset. A server may not support offsets: at is where
+// open opens a file at an offset, and asks a busy server three times. A server may not support offsets: at is where
 // the reader begins, offset or 0.
 func (o Origin) open(ctx context.Context, path string, offset int64) (r io.ReadCloser, at int64, err error) {
+	for wait := time.Second; ; wait *= 2 {
+		if r, at, err = o.openOnce(ctx, path, offset); !errors.Is(err, ErrBusy) || wait > 2*time.Second || !poll.Sleep(ctx, wait) {
+			return r, at, err
+		}
+	}
+}
+
+func (o Origin) openOnce(ctx context.Context, path string, offset int64) (r io.ReadCloser, at int64, err error) {
 	if o.url == nil {
 		r, err := o.openFile(path, offset)
 		return r, offset, err
@@ -140,6 +154,9 @@ func (o Origin) open(ctx context.Context, path string, offset int64) (r io.ReadC
 	resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {
 		return nil, 0, fmt.Errorf("fetch %s: 404 %w", o.Name(path), ErrNotFound)
+	}
+	if resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusInternalServerError {
+		return nil, 0, fmt.Errorf("fetch %s: the server answers %s: %w", o.Name(path), resp.Status, ErrBusy)
 	}
 	return nil, 0, fmt.Errorf("fetch %s: the server answers %s", o.Name(path), resp.Status)
 }
