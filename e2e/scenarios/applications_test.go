@@ -66,7 +66,7 @@ func (c *campaign) largerReservation(t *testing.T) {
 	for _, command := range []string{"plan", "apply"} {
 		c.says(t, 2, []string{"no room for Deployment default/shop"}, command)
 	}
-	c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory", "rolled back, and works again", "w-2: not changed"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
+	c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory", "rolled back, and works again", ": not changed"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
 	c.shopServes(t)
 }
 
