@@ -141,7 +141,7 @@ func (f volumeFill) await(ctx context.Context, c *Cluster) error {
 			continue
 		}
 		if f.noSource {
-			c.warn(fmt.Sprintf("the volume %s is lost: restore again with the directory `volumes` beside the file, or delete the claim to get an empty one", prose.ShortList(t.Claims())))
+			c.warn(fmt.Sprintf("the data of %s is lost: restore again with the directory `volumes` beside the file, or delete a claim to get an empty volume", prose.ShortList(t.Claims())))
 		} else if done, failed := c.backups().RunTask(ctx, t, c.note); failed != nil {
 			err = errors.Join(err, fmt.Errorf("the cluster is restored, but not the volume %s: %w", prose.ShortList(t.Claims()), failed))
 		} else {
