@@ -84,15 +84,19 @@ func (v revision) outdated(runs []history.Run) bool {
 	return false
 }
 
-// applied returns nil if the newest copy on a control plane is this inventory, or if there is none.
-func (c *Cluster) applied(ctx context.Context, s State) *Applied {
-	var newest facts.InventoryCopy
-	var on string
+// newestCopy returns the control plane with the inventory that was applied last, or "".
+func (c *Cluster) newestCopy(s State) (on string, newest facts.InventoryCopy) {
 	for _, name := range c.Inventory.ControlPlanes() {
 		if f := s.Facts[name]; f.Cluster == c.Inventory.Cluster && f.Inventory.Written.After(newest.Written) {
 			newest, on = f.Inventory, name
 		}
 	}
+	return on, newest
+}
+
+// applied returns nil if the newest copy on a control plane is this inventory, or if there is none.
+func (c *Cluster) applied(ctx context.Context, s State) *Applied {
+	on, newest := c.newestCopy(s)
 	own, stored := revision{c.sourceSum(), c.filesSum()}, revision{newest.SHA256, newest.Files}
 	if on == "" || stored == own {
 		return nil

@@ -198,6 +198,7 @@ func (g Converge) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := cmp.Or(g.guards(c, s)...); err != nil {
 		return plan.Plan{}, err
 	}
+	s = s.withoutMovedMembers(c.Inventory)
 	before := s
 	leaves, s, err := g.loseRoles(c, s, hosts)
 	if err != nil {

@@ -5,6 +5,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
+	"github.com/muster-project/muster/phases/preflight"
 )
 
 // members returns the members of etcd as they know each other. If none listed them, it
@@ -173,4 +175,16 @@ func (s State) lastServer(inv inventory.Inventory, host string) error {
 		return nil
 	}
 	return &RefusedError{host, fmt.Sprintf("cannot be turned off: no other API server runs: start %s first", strings.Join(others, " or "))}
+}
+
+// withoutMovedMembers returns the state once preflight has stopped the members of etcd whose hosts have new addresses.
+func (s State) withoutMovedMembers(inv inventory.Inventory) State {
+	s.Facts = maps.Clone(s.Facts)
+	for _, h := range inv.Hosts {
+		if f := s.Facts[h.Name]; preflight.MemberMoved(h, f) {
+			f.Member = false
+			s.Facts[h.Name] = f
+		}
+	}
+	return s
 }

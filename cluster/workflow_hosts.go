@@ -28,13 +28,18 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
 	question += r.Before.describeSaved()
-	outages := upgrade.Outages(r.Before.afterMoves(), [][]string{g.Hosts})
-	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
-	question = strings.TrimSpace(question + "\n" + lasting("These pods cannot start on the other nodes:", outages))
+	question = strings.TrimSpace(question + "\n" + c.stranded(r.Before, g.Hosts))
 	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, err
 	}
 	return c.runRemoval(ctx, r)
+}
+
+// stranded lists the pods that cannot run without some hosts, and reports those that are down only while they move.
+func (c *Cluster) stranded(s State, hosts []string) string {
+	outages := upgrade.Outages(s.afterMoves(), [][]string{hosts})
+	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
+	return lasting("These pods cannot start on the other nodes:", outages)
 }
 
 func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {

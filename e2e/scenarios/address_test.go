@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/lab"
+	"github.com/muster-project/muster/inventory"
 )
 
 // TestNewAddresses moves all hosts: first with one member of etcd, and then with three. The new addresses
@@ -36,24 +37,29 @@ func TestNewAddresses(t *testing.T) {
 		r.do("muster apply")
 		r.healthy("")
 	})
-	u.muster(t, "backup", "create")
 
 	u.move(t, "10.77.0.1", "10.77.0.2")
-	u.muster(t, append(u.remedy(t, "if all have moved", "apply")[1:], "--to", u.dir)...)
-	t.Log(u.muster(t, "restore", u.backupFile(t), "--yes"))
+	for _, m := range []string{"cp-1", "w-1", "w-2"} {
+		u.on(t, m, "systemctl restart --no-block etcd") // as after a start at the new place
+	}
+	t.Log(u.muster(t, "apply"))
 	u.runsAgain(t, time.Minute)
 	u.kubectl(t, "get", "configmap", "kept")
 	u.webhookAnswers(t)
 }
 
-// move gives the machines addresses with another prefix. Only this computer still reaches the former ones.
+// move gives the machines of the inventory addresses with another prefix. Only this computer still reaches the former ones.
 func (u *user) move(t *testing.T, from, to string) {
-	for machine, end := range map[string]string{"cp-1": "11", "w-1": "21", "w-2": "22"} {
-		u.on(t, machine, strings.NewReplacer("FROM", from+end, "TO", to+end).Replace(`set -e
+	inv, err := inventory.Parse(strings.NewReader(u.file(t)))
+	must(t, err)
+	for _, h := range inv.Hosts {
+		former := h.Address.String()
+		next := to + strings.TrimPrefix(former, from)
+		u.on(t, h.Name, strings.NewReplacer("FROM", former, "TO", next).Replace(`set -e
 ip address add TO/24 dev vec0
 ip route replace 10.77.0.0/24 dev vec0 src TO
 ip route replace table local local TO dev vec0 src TO
 nft 'add table ip moved; add chain ip moved in { type filter hook input priority 0; }; add rule ip moved in ip daddr FROM ip saddr != 10.77.0.1 drop'`))
-		u.edit(t, "address: "+from+end+"\n", "address: "+to+end+"\n")
+		u.edit(t, "address: "+former, "address: "+next)
 	}
 }

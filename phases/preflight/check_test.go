@@ -276,9 +276,13 @@ func TestTwoAddresses(t *testing.T) {
 	}
 	h.Roles = []inventory.Role{etcd}
 	f.Mark = Mark(cluster(host("h", etcd)), host("h", etcd))
-	want := `unchangeable: it has "address: 192.0.2.1", the file "address: 192.0.2.1, 2001:db8::1"`
-	if found := judge(h, f); !slices.Equal(found, []string{want}) {
-		t.Errorf("a second family for a running cluster: %q", found)
+	f.Database = true
+	if found := judge(h, f); found != nil || MemberMoved(h, f) {
+		t.Errorf("a member of etcd with a second address: %q, moved %t", found, MemberMoved(h, f))
+	}
+	h.Address, h.Second = h.Second, h.Address
+	if !MemberMoved(h, f) {
+		t.Error("a member of etcd with another first address has not moved")
 	}
 }
 

@@ -50,8 +50,7 @@ var checks = []check{
 		"a host that belongs to this cluster or to none", "if `cluster:` was edited in the inventory, restore the previous name; otherwise check the host's address. To delete the other cluster, run `muster " +
 			"reset` with that cluster's inventory"},
 	{"unchangeable", Error, changed,
-		"the settings that the host was installed with", "undo the edit. To change the address of one of several control planes, run `muster remove` before the edit and `muster join` after it; " +
-			"if all have moved, run `muster backup download` and `muster restore FILE`. Other settings need a new cluster"},
+		"the settings that the host was installed with", "undo the edit: a change of these settings needs a new cluster"},
 	{"foreign-kubernetes", Error, foreign,
 		"no other Kubernetes or container runtime that runs or starts at boot",
 		"remove it, or stop it with `systemctl disable --now`. This includes Docker: it shares containerd's socket and data with the cluster, and its firewall rules drop the pods' packets"},

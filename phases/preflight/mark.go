@@ -59,6 +59,16 @@ func Moved(mark string, h inventory.Host) string {
 	return strings.Join(lines, "")
 }
 
+// MemberMoved reports whether a host has the data of an etcd member, and had another address in its last run.
+func MemberMoved(h inventory.Host, f facts.Facts) bool {
+	for line := range strings.Lines(f.Mark) {
+		if strings.HasPrefix(line, "address: ") {
+			return h.Has(inventory.Etcd) && f.Database && hosts(strings.TrimSpace(line))[0] != h.Address.String()
+		}
+	}
+	return false
+}
+
 // Network returns the network of pods and the node mask in the mark of a host.
 func Network(mark string) inventory.Network {
 	var n inventory.Network
@@ -93,16 +103,13 @@ func list[T fmt.Stringer](values []T) string {
 
 // follows reports whether a line of the mark may change in a running cluster.
 func follows(s subject, had, want string) bool {
-	h := s.host
 	title, _, _ := strings.Cut(want, ": ")
 	switch title {
 	case "pods":
 		pods, known := networks(had)
 		return known && s.inventory.Network.Contains(pods) && !s.inventory.Network.PodsBySize
-	case "address": // of a worker, or of the only server: no member of etcd has to find it
-		other := func(name string) bool { return name != h.Name }
-		alone := !slices.ContainsFunc(ControlPlanes(s.facts.Mark+s.mark), other)
-		return alone || !h.Has(inventory.ControlPlane) && !h.Has(inventory.Etcd)
+	case "address":
+		return true
 	case "cni":
 		return inventory.CanChangeCNI(strings.TrimPrefix(had, "cni: "), strings.TrimPrefix(want, "cni: "))
 	case "control plane", "etcd":

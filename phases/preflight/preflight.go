@@ -59,6 +59,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if Confines(f) {
 			steps = append(steps, step.PolicyModule{})
 		}
+		if MemberMoved(h, f) { // members that run are restarted in turn, which needs a quorum
+			steps = append(steps, hoststep.Stopped{Unit: templates.EtcdService})
+		}
 		steps = append(steps,
 			step.File{Path: facts.ClusterFile, Mode: 0o644, Data: Mark(c.Inventory, h)},
 			step.Directory{Path: templates.BinDir, Mode: 0o755},

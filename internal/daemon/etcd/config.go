@@ -56,8 +56,8 @@ type Config struct {
 	AdvertiseClientURLs []string `yaml:"advertiseClientURLs"`
 	MetricsURLs         []string `yaml:"metricsURLs"`
 
-	// InitialFile is the file of Initial, which only counts for a member without
-	// data. Being no part of this file, it can change without a restart.
+	// InitialFile is the file of Initial, which only counts when a member
+	// starts. Being no part of this file, it can change without a restart.
 	InitialFile string `yaml:"initialFile,omitempty"`
 	// Without InitialFile, as earlier versions wrote it, its content is here.
 	InitialCluster []Peer       `yaml:"initialCluster,omitempty"`

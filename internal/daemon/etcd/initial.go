@@ -14,7 +14,7 @@ import (
 )
 
 // Initial is what a member without data needs to know in order to begin. A
-// member that has data never reads it.
+// member that has data reads only the addresses of the others.
 type Initial struct {
 	// Cluster are all members that are wanted, this one included; the same on all
 	// hosts. One that joins asks the others who is in the cluster now, and removes

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-project/muster/cluster"
-	"github.com/muster-project/muster/cmd/internal/cli/console"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/inventory"
@@ -127,38 +126,4 @@ func printGone(c *session.Session, name string) {
 		next = fmt.Sprintf(": take it out of %s, or `muster join %s` adds it again", c.File, name)
 	}
 	c.Say("node %s is no longer in cluster %s%s", name, c.Inventory.Cluster, next)
-}
-
-type replaceOptions struct {
-	session.Flags
-	goal cluster.Replace
-}
-
-// NewReplaceCommand returns the command replace.
-func NewReplaceCommand() *cobra.Command {
-	var o replaceOptions
-	cmd := &cobra.Command{
-		Use:     "replace HOST",
-		Short:   "Replace a dead host",
-		Example: "muster replace cp-2",
-		Long: "Replace a dead host with a new machine that has the same name and address. muster deletes the old machine's Node and etcd member, configures " +
-			"the API servers to reject its certificates, and installs the new machine. Its local volumes are restored from their newest backups. The old machine must be powered off.\n\n" +
-			"The new machine has a different SSH host key. muster refuses to connect until you remove the " +
-			"old key from known_hosts, and prints the command that removes it.",
-		Args: cobra.ExactArgs(1),
-		RunE: o.RunE(session.Changes, o.run),
-	}
-	o.AddRun(cmd)
-	o.AddConsent(cmd)
-	cmd.Flags().BoolVar(&o.goal.DeleteLocalData, "delete-local-data", false, "continue even if the old machine had local volumes without a backup")
-	return cmd
-}
-
-func (o *replaceOptions) run(ctx context.Context, c *session.Session, hosts []string) error {
-	o.goal.Host, o.goal.Ignore = hosts[0], o.Ignore
-	err := c.Report(c.Replace(ctx, o.goal))
-	if err == nil && !o.DryRun && o.goal.DeleteLocalData {
-		console.PrintFolded(c.Err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
-	}
-	return err
 }

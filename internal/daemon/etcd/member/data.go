@@ -4,6 +4,7 @@ package member
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	etcdmembers "go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
 	"go.etcd.io/etcd/server/v3/storage"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
@@ -148,6 +150,43 @@ func newestSnapshot(dir string) (*raftpb.Snapshot, *walpb.Snapshot, error) {
 	}
 	from := snapshots[len(snapshots)-1]
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: from.Index, Term: from.Term, ConfState: from.ConfState}}, from, nil
+}
+
+// openLog opens a log for writing, which is possible once it has been read to its end.
+func openLog(dir string, from *walpb.Snapshot) (*wal.WAL, error) {
+	walDir := datadir.ToWALDir(dir)
+	if !wal.Repair(zap.NewNop(), walDir) { // of a last entry that was cut off
+		return nil, fmt.Errorf("repair the log in %s: its last file cannot be read", walDir)
+	}
+	w, err := wal.Open(zap.NewNop(), walDir, from)
+	if err != nil {
+		return nil, fmt.Errorf("open the log in %s: %w", walDir, err)
+	}
+	return w, nil
+}
+
+// readMembers returns the members that a database has.
+func readMembers(file string) ([]etcdmembers.Member, error) {
+	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", file, err)
+	}
+	defer db.Close()
+	var all []etcdmembers.Member
+	err = db.View(func(tx *bbolt.Tx) error {
+		members := tx.Bucket(schema.Members.Name())
+		if members == nil {
+			return nil
+		}
+		return members.ForEach(func(_, value []byte) error {
+			all = append(all, etcdmembers.Member{})
+			return json.Unmarshal(value, &all[len(all)-1])
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the members in %s: %w", file, err)
+	}
+	return all, nil
 }
 
 // lockTimeout is for a database that another process has open.

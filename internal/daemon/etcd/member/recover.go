@@ -4,7 +4,6 @@ package member
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,14 +14,11 @@ import (
 	"strings"
 	"time"
 
-	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	"go.etcd.io/etcd/server/v3/embed"
-	etcdmembers "go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
-	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -165,30 +161,14 @@ func (r runner) separate(ctx context.Context) ([]string, error) {
 // readPeers returns the members that a database has. The initial members are those of
 // the inventory, which may lack some.
 func readPeers(file string) ([]etcd.Peer, error) {
-	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", file, err)
-	}
-	defer db.Close()
+	members, err := readMembers(file)
 	var peers []etcd.Peer
-	err = db.View(func(tx *bbolt.Tx) error {
-		members := tx.Bucket(schema.Members.Name())
-		if members == nil {
-			return nil
+	for _, m := range members {
+		for _, url := range m.PeerURLs {
+			peers = append(peers, etcd.Peer{Name: m.Name, URL: url})
 		}
-		return members.ForEach(func(_, value []byte) error {
-			var m etcdmembers.Member
-			err := json.Unmarshal(value, &m)
-			for _, url := range m.PeerURLs {
-				peers = append(peers, etcd.Peer{Name: m.Name, URL: url})
-			}
-			return err
-		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read the members in %s: %w", file, err)
 	}
-	return peers, nil
+	return peers, err
 }
 
 // alone reports whether the member is the only one of its cluster.
@@ -289,13 +269,9 @@ func commitAll(dir string) error {
 	if err != nil {
 		return err
 	}
-	walDir := datadir.ToWALDir(dir)
-	if !wal.Repair(zap.NewNop(), walDir) { // of a last entry that was cut off
-		return fmt.Errorf("repair the log in %s: its last file cannot be read", walDir)
-	}
-	w, err := wal.Open(zap.NewNop(), walDir, from)
+	w, err := openLog(dir, from)
 	if err != nil {
-		return fmt.Errorf("open the log in %s: %w", walDir, err)
+		return err
 	}
 	metadata, state, entries, err := w.ReadAll()
 	if err == nil {
@@ -310,7 +286,7 @@ func commitAll(dir string) error {
 		}
 	}
 	if err := errors.Join(err, w.Close()); err != nil {
-		return fmt.Errorf("write the log in %s: %w", walDir, err)
+		return fmt.Errorf("write the log in %s: %w", dir, err)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ package member
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,20 +33,6 @@ func (r runner) promote(ctx context.Context, s *etcdserver.EtcdServer) error {
 			return err
 		}
 	}
-}
-
-// readdress records the peer URLs of the only member, if its host has got another address: members that join
-// later connect to them.
-func (r runner) readdress(ctx context.Context, s *etcdserver.EtcdServer) error {
-	members := s.Cluster().Members()
-	if len(members) != 1 || slices.Equal(members[0].PeerURLs, r.c.AdvertisePeerURLs) {
-		return nil
-	}
-	members[0].PeerURLs = r.c.AdvertisePeerURLs
-	if _, err := s.UpdateMember(ctx, *members[0]); err != nil {
-		return fmt.Errorf("change the peer URLs of etcd member %s: %w", r.c.Name, err)
-	}
-	return nil
 }
 
 // watchAlarms returns a damage when the other members found that the data of this

@@ -89,10 +89,14 @@ func (r runner) once(ctx context.Context) error {
 		return fmt.Errorf("start etcd member %s: %w", r.c.Name, ErrStopped)
 	}
 	var begin beginning
+	var moved bool
 	if data == (identity{}) {
-		if begin, err = r.begin(ctx); err != nil {
-			return fmt.Errorf("start etcd member %s: %w", r.c.Name, err)
-		}
+		begin, err = r.begin(ctx)
+	} else {
+		moved, err = r.locatePeers(data.member)
+	}
+	if err != nil {
+		return fmt.Errorf("start etcd member %s: %w", r.c.Name, err)
 	}
 	e, err := r.start(begin)
 	if err != nil {
@@ -103,7 +107,7 @@ func (r runner) once(ctx context.Context) error {
 		return err
 	}
 	r.reached("started")
-	return r.run(ctx, e)
+	return r.run(ctx, e, moved)
 }
 
 func (r runner) start(begin beginning) (*embed.Etcd, error) {
@@ -128,7 +132,7 @@ func (r runner) start(begin beginning) (*embed.Etcd, error) {
 }
 
 // run waits until the member can serve and has its vote, and then for its end.
-func (r runner) run(ctx context.Context, e *embed.Etcd) error {
+func (r runner) run(ctx context.Context, e *embed.Etcd, moved bool) error {
 	select {
 	case <-e.Server.ReadyNotify():
 	case err := <-e.Err():
@@ -143,13 +147,13 @@ func (r runner) run(ctx context.Context, e *embed.Etcd) error {
 	defer e.Close()
 	_ = os.Remove(startMark(r.c.DataDir))
 	r.reached("ready to learn")
-	if err := r.readdress(ctx, e.Server); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	voter, corrupt := make(chan struct{}), make(chan error, 1)
 	watchers.Go(func() {
+		if moved && r.announce(ctx, e.Server) != nil {
+			return
+		}
 		if r.promote(ctx, e.Server) == nil {
 			close(voter)
 		}
