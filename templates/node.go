@@ -94,6 +94,8 @@ type KubeletUnit struct {
 	// most labels below kubernetes.io.
 	Labels map[string]string
 	Extra  Extra
+	// KeepSwap is set if the configuration lets the kubelet start while swap is on.
+	KeepSwap bool
 }
 
 // Render returns the unit file.
@@ -119,7 +121,8 @@ func (u KubeletUnit) Render() ([]byte, error) {
 	return render("kubelet.service.tmpl", struct {
 		BinDir, Sysctl string
 		Args           []string
-	}{BinDir, SysctlPath, args})
+		KeepSwap       bool
+	}{BinDir, SysctlPath, args, u.KeepSwap || slices.Contains(args, "--fail-swap-on=false")})
 }
 
 // A Taint keeps pods off a node unless they tolerate it.

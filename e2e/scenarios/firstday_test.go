@@ -58,6 +58,7 @@ func TestFirstDay(t *testing.T) {
 	alice(`echo yes | script -qec "`+muster+`init" /dev/null >log || { cat log; false; }; tail -n 1 muster.yaml`, "prepare: true")
 	must(t, u.lab.Reboot(t.Context(), "w-1"))
 	u.on(t, "w-1", "systemctl is-system-running --wait; ! grep swap.img /proc/swaps")
+	u.on(t, "w-1", "swapon /swap.img && systemctl restart kubelet && ! grep swap.img /proc/swaps") // as a service for zram does at boot
 	alice(muster+"sample", "")
 	alice(muster+"status", "is healthy")
 

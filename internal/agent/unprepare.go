@@ -5,20 +5,15 @@ package agent
 import (
 	"context"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/internal/step/hoststep"
-	"github.com/muster-project/muster/templates"
 )
 
 // unprepare turns on the swap that a boot would, once its units are restored, and reports the packages that stay.
 func (r resetter) unprepare(ctx context.Context) error {
 	if begun(r.entries, hoststep.NoSwap{}) {
-		enabled := slices.DeleteFunc(hoststep.SwapServices(), func(name string) bool {
-			return !exists(r.Host.Path(templates.UnitDir + "/multi-user.target.wants/" + name))
-		})
-		if _, err := r.Host.Exec.Run(ctx, nil, append([]string{"systemctl", "restart", "swap.target"}, enabled...)...); err != nil {
+		if _, err := r.Host.Exec.Run(ctx, nil, "systemctl", "restart", "swap.target"); err != nil {
 			r.notef("swap stays off until the next boot: %v", err)
 		}
 	}

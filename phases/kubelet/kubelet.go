@@ -111,7 +111,7 @@ func service(c phases.Cluster, h inventory.Host) (step.List, error) {
 		phases.PathAndTemplate{Path: templates.LogindPath, Template: templates.Logind{}},
 		phases.PathAndTemplate{Path: templates.KubeletConfigPath, Template: config},
 		phases.PathAndTemplate{Path: phases.Unit(templates.KubeletService), Template: templates.KubeletUnit{
-			Node: h.Name, NodeIPs: h.Addresses(), Extra: extra(c, h),
+			Node: h.Name, NodeIPs: h.Addresses(), Extra: extra(c, h), KeepSwap: preflight.KeepsSwap(c.Settings, h),
 		}},
 	)
 	if err != nil {

@@ -178,7 +178,6 @@ var tried = []struct {
 	{"kernel-modules", worker, func(f *facts.Facts) { f.System.NoModules = []string{"veth"} }, "missing veth"},
 	{"kernel-modules", etcd, func(f *facts.Facts) { f.System.NoModules = []string{"veth"} }, ""},
 	{"denied-modules", worker, func(f *facts.Facts) { f.System.Denied = []string{"overlay"} }, "may not be loaded: overlay"},
-	{"swap", worker, func(f *facts.Facts) { f.System.BootSwap = []string{"dev-zram0.swap"} }, "swap after the next boot: dev-zram0.swap"},
 	{"firewall", worker, func(f *facts.Facts) { f.System.Firewalls, f.Cluster = []string{"firewalld"}, "demo" }, "muster adds no rules to firewalld"},
 	{"firewall", worker, func(f *facts.Facts) {
 		f.System.Firewalls, f.Firewall.Drops = []string{"ufw"}, []string{"ip filter FORWARD", "ip6 filter FORWARD"}

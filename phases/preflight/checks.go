@@ -153,7 +153,7 @@ var checks = []check{
 	{"nft-version", Error, oldNft,
 		"nft " + minNft + " or newer", "upgrade the operating system to at least Ubuntu 22.04, an updated RHEL 9 or Debian 12"},
 	{"swap", Error, swap,
-		"swap turned off, and not enabled at boot", "run swapoff -a, remove swap from /etc/fstab, and `systemctl mask` any other swap units; or keep swap, and set kubelet: {failSwapOn: false} in the inventory"},
+		"swap turned off", "run swapoff -a; or keep swap, and set kubelet: {failSwapOn: false} in the inventory"},
 	{"memory", Error, littleMemory,
 		"1200 MiB on control-plane hosts, 700 MiB on workers", "give the host more memory"},
 	{"size", Warning, tooSmall,

@@ -56,7 +56,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if managesFirewall(c.Inventory, f) {
 			steps = append(steps, step.Firewall{Rules: rules().Added(h), Own: h.Addresses(), Keep: len(c.Unlisted) > 0})
 		}
-		if Confines(f) {
+		if Confines(c.Inventory, h, f) {
 			steps = append(steps, step.PolicyModule{})
 		}
 		if MemberMoved(h, f) { // members that run are restarted in turn, which needs a quorum

@@ -4,7 +4,6 @@ package preflight
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/muster-project/muster/internal/step"
@@ -21,19 +20,34 @@ func (f family) manager() string {
 	return ""
 }
 
-// Preparable reports whether the key prepare mends a finding, on a system whose package manager muster knows.
-func Preparable(f Finding) bool {
-	return slices.Contains([]string{"swap", "programs", "apparmor"}, f.Check) || f.Check == "kube-proxy" && f.Measured == "missing ipset"
+// Preparable reports whether the key prepare would mend a finding.
+func Preparable(f Finding) bool { return strings.HasSuffix(f.Remedy, orPrepare) }
+
+const orPrepare = "; or set `prepare: true` in the inventory, and muster does it"
+
+// canPrepare reports whether preparation mends a finding of this host.
+func (s subject) canPrepare(f Finding) bool {
+	system, _ := familyOf(s.facts)
+	switch f.Check {
+	case "swap":
+		return true
+	case "programs", "apparmor":
+		return system.manager() != ""
+	case "kube-proxy":
+		return system.manager() != "" && f.Measured == "missing ipset"
+	case "kernel-features", "kernel-modules", "ipvs":
+		return s.modulesPackage() != "" && (f.Check != "kernel-features" || s.facts.Features["seccomp"])
+	}
+	return false
 }
 
 // prepared adjusts a finding that preparation mends. It reports whether the finding remains, as it does on an installed host.
 func (s subject) prepared(f *Finding) (remains bool) {
-	system, _ := familyOf(s.facts)
 	switch {
-	case !Preparable(*f) || f.Check != "swap" && system.manager() == "":
+	case !s.canPrepare(*f):
 		return true
 	case !s.inventory.Settings.Prepare:
-		f.Remedy += "; or set `prepare: true` in the inventory, and muster does it"
+		f.Remedy += orPrepare
 		return true
 	}
 	f.Severity, f.Remedy = Warning, "`muster apply` mends it"
@@ -48,17 +62,14 @@ func noTimeService(s subject) string {
 func preparation(c phases.Cluster, h inventory.Host) (step.List, error) {
 	f := c.Facts[h.Name]
 	system, _ := familyOf(f)
-	install := hoststep.Packages{Manager: system.manager(), Names: c.Settings.SetupOf(h).Packages}
-	if install.Manager == "" && len(install.Names) > 0 && f.OS != "" {
+	install := hoststep.Packages{Manager: system.manager(), Names: subject{inventory: c.Inventory, host: h, facts: f}.packages()}
+	if install.Manager == "" && len(c.Settings.SetupOf(h).Packages) > 0 && f.OS != "" {
 		return nil, fmt.Errorf("%s runs %s, and the key packages needs apt, dnf or zypper: install them by hand, and set the key only for the other hosts", h.Name, f.OS)
 	}
 	if p := c.Proxy; p.HTTP+p.HTTPS != "" {
 		install.Env = []string{"http_proxy=" + p.HTTP, "https_proxy=" + p.HTTPS, "no_proxy=" + strings.Join(p.Except, ",")}
 	}
 	var steps step.List
-	if c.Settings.Prepare {
-		install.Names = append(system.packagesOf(wantedPrograms(subject{inventory: c.Inventory, host: h, facts: f})), install.Names...)
-	}
 	if install.Manager != "" && len(install.Names) > 0 {
 		steps = append(steps, install)
 	}
@@ -73,13 +84,38 @@ func preparation(c phases.Cluster, h inventory.Host) (step.List, error) {
 		}
 		steps = append(steps, install)
 	}
-	if c.Settings.KubeletOf(h)["failSwapOn"] != false {
-		for _, name := range hoststep.SwapServices() {
-			steps = append(steps, step.Absent{Path: phases.Unit("multi-user.target.wants/" + name)})
-		}
+	if !KeepsSwap(c.Settings, h) {
 		steps = append(steps, step.Link{Path: phases.Unit("swap.target"), Target: "/dev/null"}, hoststep.NoSwap{})
 	}
 	return steps, nil
+}
+
+// containerPolicy is the package with SELinux's types for containers, for dnf and zypper.
+const containerPolicy = "container-selinux"
+
+// packages returns those that the keys prepare and packages install on a host.
+func (s subject) packages() []string {
+	own := s.inventory.Settings.SetupOf(s.host).Packages
+	if !s.inventory.Settings.Prepare {
+		return own
+	}
+	system, _ := familyOf(s.facts)
+	all := system.packagesOf(wantedPrograms(s))
+	if name := s.modulesPackage(); name != "" {
+		all = append(all, name)
+	}
+	if system.manager() != "apt-get" && s.host.IsNode() && isNew(s.facts) && s.facts.System.SELinux && !s.facts.System.ContainerTypes {
+		all = append(all, containerPolicy)
+	}
+	return append(all, own...)
+}
+
+// modulesPackage returns the package with the modules that the running kernel lacks. It is empty if none are missing, or
+// if they come only with another kernel.
+func (s subject) modulesPackage() string {
+	system, _ := familyOf(s.facts)
+	name, ofRunning := strings.CutSuffix(system.modules, "$(uname -r)")
+	return unless(!ofRunning || len(needed(s, s.facts.System.NoModules)) == 0, name+s.facts.Kernel)
 }
 
 // wantedPrograms returns those that a host needs and lacks.

@@ -56,26 +56,28 @@ func missingModules(s subject) string {
 	}))
 }
 
-// swap finds swap that is on, or will be after a boot, where the kubelet refuses to start with it.
+// swap finds swap that is on, where the kubelet refuses to start with it.
 func swap(s subject) string {
-	switch {
-	case s.inventory.Settings.KubeletOf(s.host)["failSwapOn"] == false:
-		return ""
-	case s.facts.SwapMiB > 0:
-		return fmt.Sprintf("%d MiB of swap", s.facts.SwapMiB)
-	}
-	return unless(!s.host.IsNode(), join("swap after the next boot:", s.facts.System.BootSwap))
+	return unless(s.facts.SwapMiB == 0 || KeepsSwap(s.inventory.Settings, s.host), fmt.Sprintf("%d MiB of swap", s.facts.SwapMiB))
+}
+
+// KeepsSwap reports whether the kubelet of a host starts while swap is on.
+func KeepsSwap(s inventory.Settings, h inventory.Host) bool {
+	return s.KubeletOf(h)["failSwapOn"] == false
 }
 
 // Confines reports whether SELinux confines the pods of a host. That is decided when the host
 // joins: pods that use the host's files would lose their access.
-func Confines(f facts.Facts) bool {
-	return f.System.ContainerTypes && (f.System.Confined || isNew(f))
+func Confines(inv inventory.Inventory, h inventory.Host, f facts.Facts) bool {
+	if f.System.ContainerTypes {
+		return f.System.Confined || isNew(f)
+	}
+	return isNew(f) && f.System.SELinux && slices.Contains(subject{inventory: inv, host: h, facts: f}.packages(), containerPolicy)
 }
 
 func unconfined(s subject) string {
 	switch {
-	case !s.host.IsNode() || !s.facts.SELinux || Confines(s.facts):
+	case !s.host.IsNode() || !s.facts.SELinux || Confines(s.inventory, s.host, s.facts):
 		return ""
 	case s.facts.System.ContainerTypes:
 		return "pods are not confined: the host joined without the types for containers"

@@ -24,7 +24,7 @@ func configuration(c phases.Cluster, h inventory.Host, programs phases.Programs)
 	}
 	dir, steps := cniDirectory(c, h)
 	config, err := phases.File(templates.ContainerdConfigPath, templates.ContainerdConfig{
-		SandboxImage: pause.Ref, Runc: c.Shim == inventory.Runc, SELinux: preflight.Confines(c.Facts[h.Name]), CNIConfDir: dir,
+		SandboxImage: pause.Ref, Runc: c.Shim == inventory.Runc, SELinux: preflight.Confines(c.Inventory, h, c.Facts[h.Name]), CNIConfDir: dir,
 	})
 	if err != nil {
 		return check, nil, err

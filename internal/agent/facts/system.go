@@ -24,8 +24,7 @@ type System struct {
 	Nft     string   `json:",omitempty"` // as 1.0.2
 	// NoModules are those of Modules that the kernel does not have, and Denied those that it may not load.
 	NoModules, Denied []string `json:",omitempty"`
-	// BootSwap is what switches swap on at boot.
-	BootSwap []string `json:",omitempty"`
+
 	// Firewalls are step.UFW and step.Firewalld, as far as they run or start at boot.
 	Firewalls []string `json:",omitempty"`
 	// Managed reports whether muster has added rules to them. Opened is the sum of these rules,
@@ -48,7 +47,6 @@ func (g gatherer) system(ctx context.Context) {
 	s.Systemd, _ = strconv.Atoi(g.version(ctx, "systemctl"))
 	s.Nft = g.version(ctx, "nft")
 	s.NoTimeService = !g.exists("/lib/systemd/systemd-timesyncd") && !slices.ContainsFunc([]string{"chronyd", "ntpd", "ntp-daemon", "ptp4l"}, g.onPath)
-	s.BootSwap = g.bootSwap()
 	s.SELinux = step.SELinuxEnabled(g.host)
 	s.ContainerTypes = s.SELinux && g.validContext("system_u:object_r:"+step.RuntimeType+":s0")
 	s.Confined = g.exists(step.PolicyModulePath)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"testing"
 
@@ -22,38 +21,6 @@ func TestVersionsOfTheSystem(t *testing.T) {
 	s := facts.Gather(t.Context(), w.Host).System
 	if s.Systemd != 239 || s.Nft != "0.9.3" || !slices.Equal(s.Like, []string{"rocky", "rhel", "centos", "fedora"}) {
 		t.Errorf("got %+v", s)
-	}
-}
-
-func TestSwapAtBoot(t *testing.T) {
-	const zram, units = "/run/systemd/generator/swap.target.wants/dev-zram0.swap", "/etc/systemd/system/"
-	for _, c := range []struct {
-		files        map[string]string
-		masked, want string
-	}{
-		{map[string]string{"/etc/fstab": "/swap.img\tnone\tswap\tsw\t0\t0\n"}, "", "[/swap.img in /etc/fstab]"},
-		{map[string]string{"/etc/fstab": "UUID=a-b none swap"}, "", "[UUID=a-b in /etc/fstab]"},
-		{map[string]string{"/etc/fstab": "UUID=a-b none swap"}, `dev-disk-by\x2duuid-a\x2db.swap`, "[]"},
-		{map[string]string{"/etc/fstab": "#/a none swap sw\n/b none swap sw,noauto\n/dev/c /swap ext4 defaults\n\n"}, "", "[]"},
-		{map[string]string{"/etc/fstab": "/a none swap sw\n"}, "swap.target", "[]"},
-		// systemd has not been reloaded since the line was removed.
-		{map[string]string{"/run/systemd/generator/swap.target.requires/a.swap": "[Unit]\nSourcePath=/etc/fstab\n"}, "", "[]"},
-		{map[string]string{zram: "[Swap]\n"}, "", "[dev-zram0.swap]"},
-		{map[string]string{zram: "[Swap]\n"}, "dev-zram0.swap", "[]"},
-		{map[string]string{units + "multi-user.target.wants/zramswap.service": ""}, "", "[zramswap.service]"},
-	} {
-		w := typical(t)
-		for path, text := range c.files {
-			w.Write(path, 0o644, text)
-		}
-		if c.masked != "" {
-			if err := os.Symlink(os.DevNull, w.Host.Path(units+c.masked)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := fmt.Sprint(facts.Gather(t.Context(), w.Host).System.BootSwap); got != c.want {
-			t.Errorf("%q, masked %q: got %s, want %s", c.files, c.masked, got, c.want)
-		}
 	}
 }
 

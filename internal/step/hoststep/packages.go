@@ -50,7 +50,7 @@ func (p Packages) Done(ctx context.Context, h *host.Host) (bool, error) {
 
 // missing returns the names that no installed package has or provides.
 func (p Packages) missing(ctx context.Context, h *host.Host) ([]string, error) {
-	query := []string{"rpm", "--query", "--all", `--queryformat=installed [%{PROVIDENAME} ]\n`}
+	query := []string{"rpm", "--query", "--all", `--queryformat=installed %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH} [%{PROVIDENAME} ]\n`}
 	if p.Manager == "apt-get" {
 		query = []string{"dpkg-query", "--show", `--showformat=${db:Status-Status} ${Package} ${Provides}\n`}
 	}

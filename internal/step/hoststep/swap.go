@@ -15,9 +15,6 @@ type NoSwap struct{}
 
 var _ = step.Declare[NoSwap]("no-swap", step.Stays)
 
-// SwapServices returns the services that turn swap on without swap.target.
-func SwapServices() []string { return []string{"zramswap.service", "dphys-swapfile.service"} }
-
 func (NoSwap) String() string { return "turn swap off" }
 
 // Touches returns nil. A reset finds the step in the journal.
