@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -57,7 +59,20 @@ func findMirrors(ctx context.Context) (mirrors, error) {
 	if found, err := parseMirrors(out); err == nil {
 		return found, nil
 	}
-	return mirrors{suite: stableSuite}, nil
+	return mirrors{suite: stableSuite}, checkKeyring(computer.DebianKeyring)
+}
+
+// signsStable matches the names of the keys that sign stableSuite: its own, and that of the release before.
+var signsStable = regexp.MustCompile(`Debian Archive Automatic Signing Key \((12/bookworm|13/trixie)\)`)
+
+// checkKeyring returns an error if a keyring is too old for stableSuite, as that of Ubuntu 22.04 is.
+func checkKeyring(file string) error {
+	keys, err := os.ReadFile(file)
+	if err != nil || signsStable.Match(keys) {
+		return err
+	}
+	return fmt.Errorf("%s lacks the keys of Debian 13, from which the machines are built: download the package from "+
+		"https://packages.debian.org/%s/all/debian-archive-keyring/download, and install it with `sudo dpkg -i`", file, stableSuite)
 }
 
 // parseMirrors picks Debian's own main archive with its updates from the

@@ -222,3 +222,13 @@ func TestTailKeepsTheEnd(t *testing.T) {
 		t.Errorf("last %q, all %q", out.last(), out.String())
 	}
 }
+
+func TestOldKeyringNamesTheRemedy(t *testing.T) {
+	old := filepath.Join(t.TempDir(), "keyring.gpg")
+	if err := os.WriteFile(old, []byte("\x99\x02Debian Archive Automatic Signing Key (11/bullseye) <ftpmaster@debian.org>"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := checkKeyring(old); err == nil || !strings.Contains(err.Error(), "dpkg -i") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/muster-project/muster/internal/system/computer"
 )
 
 // guestInit is where guest/init is put in the image; the kernel starts it.
@@ -171,6 +173,9 @@ func debootstrap(m mirrors, tree, variant string, packages []string, options ...
 		"--dpkgopt=path-exclude=/usr/share/man/*",
 		"--dpkgopt=path-exclude=/usr/share/doc/*",
 		"--dpkgopt=path-exclude=/usr/share/locale/*",
+	}
+	if len(m.lines) == 0 { // mmdebstrap's own search for the keyring needs gpg
+		argv = append(argv, "--keyring="+computer.DebianKeyring)
 	}
 	return slices.Concat(argv, options, []string{m.suite, tree}, m.lines)
 }

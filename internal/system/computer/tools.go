@@ -35,10 +35,13 @@ const (
 	QEMU Driver = "qemu" // with Debian's kernel
 )
 
+// DebianKeyring has the keys that sign Debian's archive.
+const DebianKeyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
+
 // Tools returns what a lab with the driver needs.
 func (d Driver) Tools() []Tool {
 	tools := []Tool{
-		{"mmdebstrap", "mmdebstrap"}, {"/usr/share/keyrings/debian-archive-keyring.gpg", "debian-archive-keyring"},
+		{"mmdebstrap", "mmdebstrap"}, {DebianKeyring, "debian-archive-keyring"},
 		{"mkfs.ext4", "e2fsprogs"}, {"ssh", "openssh-client"},
 	}
 	if d == QEMU {
