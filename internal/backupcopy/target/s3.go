@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -134,10 +135,39 @@ func (b bucket) List(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// Delete removes an object.
+// Delete removes an object, and its versions as far as the bucket allows that. Otherwise only a lifecycle rule frees their space.
 func (b bucket) Delete(ctx context.Context, name string) error {
 	if err := storefile.CheckName(name); err != nil {
 		return err
 	}
-	return b.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	if err := b.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
+		return err
+	}
+	if err := b.deleteVersions(ctx, b.prefix+name); err != nil {
+		slog.Warn("if the bucket keeps versions, give it a lifecycle rule with NoncurrentVersionExpiration, or it grows without limit",
+			"bucket", b.name, "object", b.prefix+name, "error", err)
+	}
+	return ctx.Err()
+}
+
+// deleteVersions deletes the markers of deletions last: without them a version that stays would be listed again.
+func (b bucket) deleteVersions(ctx context.Context, key string) error {
+	var versions, markers []string
+	for v := range b.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: key, WithVersions: true, Recursive: true}) {
+		switch {
+		case v.Err != nil:
+			return v.Err
+		case v.Key != key:
+		case v.IsDeleteMarker:
+			markers = append(markers, v.VersionID)
+		default:
+			versions = append(versions, v.VersionID)
+		}
+	}
+	for _, id := range append(versions, markers...) {
+		if err := b.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{VersionID: id}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

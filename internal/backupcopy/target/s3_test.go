@@ -5,11 +5,13 @@ package target_test
 import (
 	"crypto/rand"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -108,6 +110,39 @@ func TestS3WithObjectLockAndThrottling(t *testing.T) {
 		}
 		if stored, err := backend.HeadObject("backups", name); err != nil || stored.Size != size {
 			t.Errorf("%s: %+v, %v", name, stored, err)
+		}
+	}
+}
+
+func TestS3DeletesVersions(t *testing.T) {
+	for locked, want := range map[bool]int{false: 1, true: 3} { // the other object, and a version with its marker
+		backend := s3mem.New()
+		if err := errors.Join(backend.CreateBucket("backups"),
+			backend.SetVersioningConfiguration("backups", gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled})); err != nil {
+			t.Fatal(err)
+		}
+		s3 := gofakes3.New(backend).Server()
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if locked && r.Method == http.MethodDelete && r.URL.Query().Has("versionId") {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			s3.ServeHTTP(w, r)
+		}))
+		t.Cleanup(server.Close)
+		var names []string
+		c := backup.Target{Name: "bucket", S3: &backup.S3{Endpoint: server.URL, Bucket: "backups", Credentials: credentials(t, 0o600)}}
+		err := target.Use(t.Context(), c, func(s backup.Store) (err error) {
+			if err = errors.Join(s.Put(t.Context(), "old", strings.NewReader("a"), 1), s.Put(t.Context(), "older", strings.NewReader("b"), 1), s.Delete(t.Context(), "old")); err == nil {
+				names, err = s.List(t.Context())
+			}
+			return err
+		})
+		if err != nil || !slices.Equal(names, []string{"older"}) {
+			t.Fatalf("locked %t: %q, %v", locked, names, err)
+		}
+		if left, err := backend.ListBucketVersions("backups", nil, nil); err != nil || len(left.Versions) != want {
+			t.Errorf("locked %t: %+v, %v; want %d versions", locked, left, err, want)
 		}
 	}
 }
