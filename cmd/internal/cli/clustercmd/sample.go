@@ -16,7 +16,7 @@ type sampleOptions struct{ session.Flags }
 
 // NewSampleCommand returns the command sample.
 func NewSampleCommand() *cobra.Command {
-	var o sampleOptions
+	o := sampleOptions{session.Flags{Artifacts: []string{"agnhost"}}}
 	cmd := &cobra.Command{
 		Use:     "sample",
 		Short:   "Run and test a sample application",

@@ -3,8 +3,12 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/muster-project/muster/cluster"
@@ -12,7 +16,9 @@ import (
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundles"
+	"github.com/muster-project/muster/internal/catalogue"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/internal/version/buildinfo"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/release"
@@ -28,18 +34,62 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 			if err != nil {
 				s.Warn(fmt.Sprintf("%v\nThe bundle may lack the architecture of a host that was not reached: `muster bundle build --download --arch ARCH` adds one.", err))
 			}
-			o := build.Options{Kubernetes: kubernetes, Out: dir, IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s)}
+			o := build.Options{Kubernetes: kubernetes, Out: dir, Groups: []string{bundle.Core}, IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s)}
 			for _, a := range inv.Addons {
 				o.Addons = append(o.Addons, a.Name)
 			}
-			if len(inv.Settings.Charts) > 0 {
-				o.Groups = []string{bundle.Core, bundle.Test, bundle.Client}
+			b, err := build.Build(ctx, o)
+			if err == nil {
+				_, err = complete(ctx, s, b, inv)
 			}
-			_, err = build.Build(ctx, o)
 			return err
 		}
 	}
 	return g.Get(ctx, kubernetes)
+}
+
+// complete adds to the bundle that a muster from `go install` has built what it lacks for an inventory, and some more
+// artifacts. It reports whether it has changed the bundle.
+func complete(ctx context.Context, s console.Streams, b *bundle.Bundle, inv inventory.Inventory, more ...string) (bool, error) {
+	if !buildinfo.Installed() || b == nil || b.Packed() || b.Release() != version.Version {
+		return false, nil
+	}
+	wanted := slices.Clone(more)
+	for _, a := range inv.Addons {
+		wanted = append(wanted, catalogue.Artifacts(a.Name)...)
+	}
+	if len(inv.Settings.Charts) > 0 {
+		wanted = append(wanted, "helm")
+	}
+	architectures := b.Architectures()
+	wanted = slices.DeleteFunc(wanted, func(name string) bool {
+		_, err := b.Lookup(bundle.NameFor(name, architectures[0]))
+		return err == nil
+	})
+	if len(wanted) == 0 {
+		return false, nil
+	}
+	slices.Sort(wanted)
+	_, err := build.Build(ctx, build.Options{
+		Kubernetes: b.Kubernetes(), Out: b.Dir(), Only: slices.Compact(wanted), IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s),
+	})
+	return true, err
+}
+
+// open opens the cluster. It completes its bundle, unless the user has named that or the command does not plan.
+func (f *Flags) open(ctx context.Context, s console.Streams, o cluster.Options) (*cluster.Cluster, error) {
+	c, err := cluster.Open(f.File, o)
+	if err != nil || o.Guest || cmp.Or(f.Bundle, os.Getenv(bundle.DirVariable)) != "" {
+		return c, err
+	}
+	changed, err := complete(ctx, s, c.Pool.Bundle, c.Inventory, f.Artifacts...)
+	if !changed {
+		return c, nil
+	}
+	if err := errors.Join(err, c.Close()); err != nil {
+		return nil, err
+	}
+	return cluster.Open(f.File, o)
 }
 
 // BuildProgress returns a function that prints the events of a build.

@@ -21,6 +21,8 @@ type Flags struct {
 	Ignore       []string
 	Output       console.Format
 	Yes, DryRun  bool
+	// Artifacts are those of the bundle that the command needs, and that an install does not.
+	Artifacts []string
 }
 
 // AddFile adds the one flag of commands that contact no host.

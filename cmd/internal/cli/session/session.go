@@ -96,7 +96,7 @@ func (f *Flags) With(ctx context.Context, s console.Streams, a Access, run func(
 	}
 	c := &Session{Reporter: progress.NewReporter(ctx, s, f.Output), flags: f, verbose: invocationOf(ctx).verbose}
 	o.DryRun, o.Confirm, o.Events = o.DryRun || f.DryRun, c.confirm, c.Event
-	if c.Cluster, err = cluster.Open(f.File, o); err != nil {
+	if c.Cluster, err = f.open(ctx, s, o); err != nil {
 		return err
 	}
 	defer c.Close()
