@@ -246,6 +246,10 @@ release-key: ## create the key that signs releases
 reproducible: tools ## build the release twice, in two directories, and compare the files
 	release/reproducible.sh
 
+.PHONY: checksums
+checksums: ## record the checksums of the projects' release files, which a release needs
+	$(GO) run ./cmd/internal/checksums
+
 .PHONY: outdated
 outdated: ## newer releases and known vulnerabilities of what is pinned; go doc ./internal/bundle/build says how to raise it
 	@$(GO) run ./cmd/internal/outdated

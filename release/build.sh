@@ -14,6 +14,10 @@ if [ "$(uname -sm)" != "Linux x86_64" ]; then
   exit 1
 fi
 
+if [[ $version != *-dev* ]]; then
+  go run ./cmd/internal/checksums -check
+fi
+
 if [ ! -f "$key.pub" ]; then
   echo "the release will have no signatures: there is no $key.pub; make release-key creates it, and RELEASE_KEY=FILE names another key"
 elif ! grep -qF "$(cut -d ' ' -f 2 "$key.pub")" release/allowed_signers; then

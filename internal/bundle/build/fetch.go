@@ -69,7 +69,7 @@ func (f fetch) replace(r recipe) recipe {
 func (f fetch) tools() []tool              { return nil }
 func (f fetch) toolchain(*workshop) string { return "" }
 
-// checksum returns the SHA256 of a file: the pinned one, or that which its
+// checksum returns the SHA256 of a file: the user's, the recorded one, or that which its
 // project gives it.
 func (f fetch) checksum(ctx context.Context, file releaseFile) (string, error) {
 	if f.checksums != nil {
@@ -77,6 +77,9 @@ func (f fetch) checksum(ctx context.Context, file releaseFile) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("--checksums: %w; it needs the line that sha256sum prints for this file", err)
 		}
+		return sum, nil
+	}
+	if sum := recordedSum(file.path); sum != "" {
 		return sum, nil
 	}
 	raw, err := f.origin.Read(ctx, file.checksum)
