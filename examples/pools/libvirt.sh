@@ -1,12 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # A driver for libvirt; see `muster help pool-drivers`. Root on each control plane needs
-# virsh, virt-install, and access to the URI below. The network has to be one whose DHCP
-# server is libvirt's, and the image a cloud image with cloud-init.
+# virsh, virt-install, xorriso, and access to the URI below. The image has to be a cloud image
+# with cloud-init. The network needs libvirt's DHCP server, and <forward mode="route"/> with a
+# route to it from the cluster's hosts: these cannot reach a machine behind the NAT of "default".
 set -eu
 export LIBVIRT_DEFAULT_URI="${LIBVIRT_DEFAULT_URI:-qemu+ssh://root@hypervisor.example.org/system}"
 image=/var/lib/libvirt/images/debian-13-genericcloud-amd64.qcow2
-network=default
+storage=default
+network=muster
 
 # An assignment fails with virsh. In a pipe, its failure would look like an empty list.
 domains=$(virsh list --all --name)
@@ -16,21 +18,40 @@ domain=$prefix${2:-}
 
 among() { printf '%s\n' "$2" | grep -qxF "$1"; }
 
+delete_disks() {
+  volumes=$(virsh vol-list "$storage")
+  for volume in "$domain.qcow2" "$domain.seed"; do
+    if printf '%s\n' "$volumes" | grep -qF " $volume "; then
+      virsh vol-delete "$volume" --pool "$storage"
+    fi
+  done
+}
+
 case $1 in
 create)
   among "$domain" "$domains" && exit
-  data=$(mktemp)
-  trap 'rm "$data"' EXIT
-  cat >"$data"
+  seed=$(mktemp -d)
+  trap 'rm -r "$seed"' EXIT
+  cat >"$seed/user-data"
+  echo "instance-id: $domain" >"$seed/meta-data"
+  xorrisofs -quiet -volid cidata -rock -output "$seed/iso" "$seed/user-data" "$seed/meta-data"
+  delete_disks # of an attempt that was interrupted
+  virsh vol-create-as "$storage" "$domain.qcow2" 40G --format qcow2 --backing-vol "$image" --backing-vol-format qcow2
+  virsh vol-create-as "$storage" "$domain.seed" "$(wc -c <"$seed/iso")" --format raw
+  virsh vol-upload "$domain.seed" "$seed/iso" --pool "$storage"
+  # The option --cloud-init would attach a SATA drive, for which a cloud kernel has no driver,
+  # and turn the machine off at its first reboot.
   virt-install --name "$domain" --vcpus 2 --memory 4096 --osinfo linux2022 --import --autostart --noautoconsole \
-    --disk "size=40,backing_store=$image" --network "network=$network" --cloud-init "user-data=$data,disable=on"
+    --disk "vol=$storage/$domain.qcow2" --disk "vol=$storage/$domain.seed,device=disk,format=raw,readonly=on" --network "network=$network"
   ;;
 delete)
-  among "$domain" "$domains" || exit 0
   if among "$domain" "$running"; then
     virsh destroy "$domain"
   fi
-  virsh undefine "$domain" --remove-all-storage
+  delete_disks
+  if among "$domain" "$domains"; then
+    virsh undefine "$domain"
+  fi
   ;;
 list)
   machines=

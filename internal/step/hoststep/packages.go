@@ -101,7 +101,7 @@ func (p Packages) DoReporting(ctx context.Context, h *host.Host, report func(str
 }
 
 // packageLock matches the errors of apt, zypper and dnf 5 while another process has their lock. dnf 4 waits by itself.
-var packageLock = regexp.MustCompile(`Could not get lock|System management is locked|Failed to obtain rpm transaction lock`)
+var packageLock = regexp.MustCompile(`Could not get lock|System management is locked|obtain rpm transaction lock`)
 
 func (p Packages) install(ctx context.Context, h *host.Host, names []string) error {
 	var stale error

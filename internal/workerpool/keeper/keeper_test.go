@@ -63,7 +63,7 @@ func TestMembersAreOrdinaryWorkers(t *testing.T) {
 	}
 	saveCopy()
 	w.shape.More = ""
-	if _, err := w.tryApply(); err == nil || !strings.Contains(err.Error(), "pool batch still has members") {
+	if _, err := w.tryApply(); err == nil || !strings.Contains(err.Error(), "pool batch still has nodes") {
 		t.Errorf("apply without the pool: %v", err)
 	}
 	w.scale(0)
