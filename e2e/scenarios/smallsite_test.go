@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -44,6 +45,7 @@ func TestSmallSite(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-site", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: all}, {Name: "cp-2", Roles: all}, {Name: "cp-3", Roles: all}, {Name: "cp-4", Roles: all, Spare: true},
 	}})
+	u.nameDemo(t)
 	bare := u.states(t, "cp-3")
 	app := filepath.Join(u.dir, "app")
 	must(t, os.CopyFS(app, fstest.MapFS{"ledger.yaml": {Data: []byte(ledger)}, "kustomization.yaml": {Data: []byte(ledgerKustomization)}}))
@@ -55,21 +57,21 @@ func TestSmallSite(t *testing.T) {
 	writers := []*outage.Writer{u.write(t, "cp-1", u.tunnel(t, "cp-1", "127.0.0.1:6443"))}
 
 	u.follow(t, "high-availability.md", "Swap a server", func(r *runbook) {
-		r.unlist(r.t, "cp-3")
+		r.edit(r.t, regexp.MustCompile(`  - name: cp-3\n(    .*\n)+`).FindString(r.file(r.t)), "")
 		r.list(r.t, "cp-4")
 		swap := []string{"replace", "cp-3", "--with", "cp-4", "--yes"}
 		r.killAt(r.t, "etcd (install)", swap...)
 		r.killAt(r.t, "kubelet  ", swap...)
-		r.killAt(r.t, "(quorum-cp-3)", swap...)
+		r.killAt(r.t, "test pods on", swap...)
 		r.hasVoters(r.t, 4)
 		r.outage(r.t, writers, func() error { return r.lab.Pause(r.t.Context(), "cp-2") })
 		must(r.t, r.lab.Resume(r.t.Context(), "cp-2"))
 		r.hasVoters(r.t, 4)
-		for _, at := range []string{"(move-cp-3)", "(servers)", "(member-cp-3)", "(node-cp-3)"} {
+		for _, at := range []string{"(move-cp-3)", "(servers)", "(node-cp-3)"} {
 			r.killAt(r.t, at, swap...)
 		}
 		r.hasVoters(r.t, 3)
-		r.do("muster replace cp-3 --with cp-4", "cp-4", "cp-4 --yes")
+		r.do("muster replace cp-3 --with cp-4 --yes")
 		if diff := difference(bare["cp-3"], r.on(r.t, "cp-3", state)); diff != "" {
 			r.t.Errorf("cp-3 is not as it was:\n%s", diff)
 		}
@@ -97,10 +99,12 @@ func TestSmallSite(t *testing.T) {
 func (u *user) killAt(t *testing.T, text string, args ...string) {
 	t.Helper()
 	r := u.runUntil(t, text, func(p *os.Process) { _ = p.Kill() }, "muster", args...) // it may have ended
-	if r.code >= 0 {
-		t.Fatalf("muster has ended before %q: %s", text, r)
+	t.Logf("to be killed at %q: %s", text, r)
+	if r.code > 0 {
+		t.FailNow()
+	} else if r.code == 0 {
+		t.Errorf("muster has not printed %q", text)
 	}
-	t.Logf("killed at %q: %s", text, r)
 }
 
 // hasVoters waits until etcd has a number of members, all of which are healthy and have a vote.
