@@ -188,3 +188,12 @@ func (s State) withoutMovedMembers(inv inventory.Inventory) State {
 	}
 	return s
 }
+
+// describeTwoMembers returns a line for the question of a removal that leaves two of three members, or "".
+func (s State) describeTwoMembers(g Remove) string {
+	left := slices.DeleteFunc(slices.Clone(s.Members), func(m etcd.Member) bool { return slices.Contains(g.Hosts, m.Name) })
+	if g.Dead || len(left) != 2 || len(s.Members) == 2 {
+		return ""
+	}
+	return "\nIt leaves 2 members of etcd, which tolerate no failure. To swap a server for a new one, use `muster replace HOST --with NEW` instead."
+}

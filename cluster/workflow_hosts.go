@@ -27,7 +27,7 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 		return r, unchanged(err)
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
-	question += r.Before.describeSaved()
+	question += r.Before.describeSaved() + r.Before.describeTwoMembers(g)
 	question = strings.TrimSpace(question + "\n" + c.stranded(r.Before, g.Hosts))
 	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, err

@@ -7,12 +7,15 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/hostconn"
 	"github.com/muster-project/muster/internal/kube/kubeconfig"
 	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -144,5 +147,22 @@ func oidcPlugin(o inventory.OIDC) *kubeconfig.Plugin {
 // entry returns an entry without credentials.
 func (c *Cluster) entry(ctx context.Context, name string) (kubeconfig.Entry, error) {
 	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
-	return kubeconfig.Entry{Name: name, Server: "https://" + c.Inventory.API.Endpoint, CA: ca}, err
+	return kubeconfig.Entry{Name: name, Server: "https://" + c.endpoint(ctx), CA: ca}, err
+}
+
+// endpoint returns api.endpoint. If that is the address of a control plane that has left the cluster or does not
+// answer, it returns that of another one.
+func (c *Cluster) endpoint(ctx context.Context) string {
+	planes, given := c.Inventory.WithRole(inventory.ControlPlane), c.Inventory.API.Endpoint
+	of := func(h inventory.Host) string { return netip.AddrPortFrom(h.Address, units.APIPort).String() }
+	i := slices.IndexFunc(planes, func(h inventory.Host) bool { return of(h) == given })
+	if i < 0 || len(planes) == 1 {
+		return given
+	}
+	for _, h := range slices.Concat(planes[i:], planes[:i]) {
+		if _, err := c.Pool.Run(ctx, h.Name, "cat", facts.ClusterFile); err == nil {
+			return of(h)
+		}
+	}
+	return given
 }

@@ -5,6 +5,7 @@ package clustercmd
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/cmd/internal/cli/session"
 	"github.com/muster-project/muster/internal/daemon/etcd"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/plan"
 )
@@ -72,6 +74,12 @@ func afterRemoval(c *session.Session, g cluster.Remove, before cluster.State) {
 		if listed && (h.Has(inventory.ControlPlane) || h.Has(inventory.Etcd)) {
 			c.Say("next: take %s out of %s and run `muster apply`: the other hosts still expect it", name, c.File)
 		}
+	}
+	if slices.ContainsFunc(g.Hosts, func(name string) bool {
+		h, listed := c.Inventory.Host(name)
+		return listed && c.Inventory.API.Endpoint == netip.AddrPortFrom(h.Address, units.APIPort).String()
+	}) {
+		c.Say("next: run `muster kubeconfig`, because kubeconfigs still have the address of a removed host")
 	}
 	left := slices.DeleteFunc(c.Inventory.WithRole(inventory.Etcd), func(h inventory.Host) bool { return slices.Contains(g.Hosts, h.Name) })
 	if before.Members != nil { // the inventory may still list hosts that were removed earlier
