@@ -5,6 +5,7 @@ package cluster
 import (
 	"github.com/muster-project/muster/internal/health/wording"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
 )
 
@@ -77,6 +78,8 @@ var (
 		"it has changed the version of Kubernetes, which must be changed back in a fixed order: `muster rollback` undoes an upgrade, and `muster apply` undoes a rollback")
 	kindAcceptUpgrade = declareGoal("AcceptUpgrade", gatedAndKept,
 		"the cluster may now have objects that the previous version cannot read: the only rollback is `muster restore` with an older backup")
+	kindReaddress = declareGoal("Readdress", ungated,
+		"the members of etcd have moved to new addresses: "+wording.ApplyAgain)
 	kindRoles = declareGoal("Roles", gatedAndKept,
 		"hosts have left the cluster and joined with other roles: "+wording.ApplyAgain)
 )
@@ -91,6 +94,8 @@ func (g Converge) kindIn(inv inventory.Inventory, s State, p plan.Plan) goalKind
 		return kindAdopt
 	case g.StartStopped:
 		return kindEndStandby
+	case preflight.MovedMembers(inv, s.Facts) != nil:
+		return kindReaddress
 	case g.accepts(s):
 		return kindAcceptUpgrade
 	case s.Upgrades(inv):

@@ -177,14 +177,14 @@ func (s State) lastServer(inv inventory.Inventory, host string) error {
 	return &RefusedError{host, fmt.Sprintf("cannot be turned off: no other API server runs: start %s first", strings.Join(others, " or "))}
 }
 
-// withoutMovedMembers returns the state once preflight has stopped the members of etcd whose hosts have new addresses.
+// withoutMovedMembers returns the state in which the members of preflight.MovedMembers do not run: those that do are
+// restarted in turn, which needs a quorum.
 func (s State) withoutMovedMembers(inv inventory.Inventory) State {
 	s.Facts = maps.Clone(s.Facts)
-	for _, h := range inv.Hosts {
-		if f := s.Facts[h.Name]; preflight.MemberMoved(h, f) {
-			f.Member = false
-			s.Facts[h.Name] = f
-		}
+	for _, name := range preflight.MovedMembers(inv, s.Facts) {
+		f := s.Facts[name]
+		f.Member = false
+		s.Facts[name] = f
 	}
 	return s
 }

@@ -75,15 +75,15 @@ func TestSmallSite(t *testing.T) {
 		if diff := difference(bare["cp-3"], r.on(r.t, "cp-3", state)); diff != "" {
 			r.t.Errorf("cp-3 is not as it was:\n%s", diff)
 		}
+		must(r.t, r.lab.Kill(r.t.Context(), "cp-3"))
 		r.siteWorks(r.t)
 	})
-	must(t, u.lab.Kill(t.Context(), "cp-3"))
 
 	stage(t, "new addresses", func(t *testing.T) {
 		const next = "10.77.0.109"
 		u.move(t, "10.77.0.", "10.77.0.1")
 		u.edit(t, "vip: "+vip, "vip: "+next)
-		for _, at := range []string{"preflight  ", "cert  ", "etcd  ", "kubelet  "} {
+		for _, at := range []string{"cert  ", "etcd  ", "kubelet  "} {
 			u.killAt(t, at, "apply")
 		}
 		t.Log(u.muster(t, "apply"))

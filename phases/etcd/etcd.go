@@ -119,6 +119,9 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
+		if slices.Contains(preflight.MovedMembers(c.Inventory, c.Facts), h.Name) {
+			steps = append(steps, preflight.WriteMark(c.Inventory, h))
+		}
 		tasks = append(tasks, install, plan.Task{
 			Host: h.Name, Phase: p.Name(), Steps: append(programs.Use, steps...), Needs: append(waits(c, h), install.ID(), cert.Task(h.Name)),
 		})

@@ -275,13 +275,24 @@ func TestTwoAddresses(t *testing.T) {
 	}
 	h.Roles = []inventory.Role{etcd}
 	f.Mark = Mark(cluster(host("h", etcd)), host("h", etcd))
-	f.Database = true
-	if found := judge(h, f); found != nil || MemberMoved(h, f) {
-		t.Errorf("a member of etcd with a second address: %q, moved %t", found, MemberMoved(h, f))
+	if found := judge(h, f); found != nil {
+		t.Errorf("a member of etcd whose addresses have changed: %q", found)
 	}
-	h.Address, h.Second = h.Second, h.Address
-	if !MemberMoved(h, f) {
-		t.Error("a member of etcd with another first address has not moved")
+}
+
+func TestMovedMembers(t *testing.T) {
+	inv := cluster(host("a", etcd), host("b", etcd), host("c", etcd))
+	for n, want := range []int{0, 0, 2, 3} {
+		all := map[string]facts.Facts{}
+		for i, h := range inv.WithRole(etcd) {
+			if i < n {
+				h.Address = netip.MustParseAddr("198.51.100.1")
+			}
+			all[h.Name] = facts.Facts{Database: true, Mark: Mark(inv, h)}
+		}
+		if got := MovedMembers(inv, all); len(got) != want {
+			t.Errorf("%d of 3 have moved: %q", n, got)
+		}
 	}
 }
 

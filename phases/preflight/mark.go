@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/facts"
+	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -59,14 +60,40 @@ func Moved(mark string, h inventory.Host) string {
 	return strings.Join(lines, "")
 }
 
-// MemberMoved reports whether a host has the data of an etcd member, and had another address in its last run.
-func MemberMoved(h inventory.Host, f facts.Facts) bool {
-	for line := range strings.Lines(f.Mark) {
-		if strings.HasPrefix(line, "address: ") {
-			return h.Has(inventory.Etcd) && f.Database && hosts(strings.TrimSpace(line))[0] != h.Address.String()
+// MovedMembers returns the hosts with data of etcd that have new addresses, if the other members have no quorum.
+// They start side by side, and keep their former marks until then, so that a run that was interrupted plans the same.
+func MovedMembers(inv inventory.Inventory, all map[string]facts.Facts) []string {
+	members := inv.WithRole(inventory.Etcd)
+	var moved []string
+	withData := 0
+	for _, h := range members {
+		f, asked := all[h.Name]
+		if f.Database || !asked {
+			withData++
+		}
+		if had := address(f.Mark); f.Database && had != "" && had != h.Address.String() {
+			moved = append(moved, h.Name)
 		}
 	}
-	return false
+	if withData == 1 || 2*len(moved) < withData {
+		return nil
+	}
+	return moved
+}
+
+// address returns the first address in the mark of a host, or "".
+func address(mark string) string {
+	for line := range strings.Lines(mark) {
+		if strings.HasPrefix(line, "address: ") {
+			return hosts(strings.TrimSpace(line))[0]
+		}
+	}
+	return ""
+}
+
+// WriteMark returns the step that writes the mark of a host.
+func WriteMark(inv inventory.Inventory, h inventory.Host) step.File {
+	return step.File{Path: facts.ClusterFile, Mode: 0o644, Data: Mark(inv, h)}
 }
 
 // Network returns the network of pods and the node mask in the mark of a host.

@@ -41,14 +41,13 @@ const (
 	encapsulate         = "write network: {encapsulation: always}, and run `muster apply`"
 )
 
-// withEncapsulation adds the record of an encapsulation that muster has chosen to the steps that mark a host. It
-// precedes the mark: the choice is not made again for a cluster that has a marked host.
-func withEncapsulation(n inventory.Network, steps step.List) step.List {
+// withEncapsulation has the record of an encapsulation that muster has chosen precede the mark of a host: the choice
+// is not made again for a cluster that has a marked host.
+func withEncapsulation(n inventory.Network, mark step.File) step.List {
 	if !n.AutoEncapsulation || n.Encapsulation != inventory.Always {
-		return steps
+		return step.List{mark}
 	}
-	mark := slices.IndexFunc(steps, func(s step.Step) bool { f, _ := s.(step.File); return f.Path == facts.ClusterFile })
-	return slices.Insert(steps, mark, step.Step(step.File{Path: facts.EncapsulationFile, Mode: 0o644, Data: inventory.Always + "\n"}))
+	return step.List{step.File{Path: facts.EncapsulationFile, Mode: 0o644, Data: inventory.Always + "\n"}, mark}
 }
 
 // apart lists the other nodes that this host reaches only through a router.

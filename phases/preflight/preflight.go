@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/network/ports"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/internal/step/hoststep"
@@ -46,6 +45,7 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	var tasks []plan.Task
 	rules := sync.OnceValue(func() ports.Hosts { return ports.OfHosts(c.Inventory) })
+	moved := MovedMembers(c.Inventory, c.Facts)
 	for _, h := range c.Hosts {
 		f := c.Facts[h.Name]
 		prepare, err := preparation(c, h)
@@ -59,14 +59,10 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if Confines(c.Inventory, h, f) {
 			steps = append(steps, step.PolicyModule{})
 		}
-		if MemberMoved(h, f) { // members that run are restarted in turn, which needs a quorum
-			steps = append(steps, hoststep.Stopped{Unit: templates.EtcdService})
+		if !slices.Contains(moved, h.Name) {
+			steps = append(steps, withEncapsulation(c.Network, WriteMark(c.Inventory, h))...)
 		}
-		steps = append(steps,
-			step.File{Path: facts.ClusterFile, Mode: 0o644, Data: Mark(c.Inventory, h)},
-			step.Directory{Path: templates.BinDir, Mode: 0o755},
-			hoststep.Searchable{Dir: programsDir},
-		)
+		steps = append(steps, step.Directory{Path: templates.BinDir, Mode: 0o755}, hoststep.Searchable{Dir: programsDir})
 		if f.System.SELinux { // not ConfigDir: the policy has another type for what services write there
 			steps = append(steps, step.Labels{Dirs: []string{programsDir, templates.CNIBinDir, templates.KubernetesDir}})
 		}
@@ -74,7 +70,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(withEncapsulation(c.Network, steps), own...)})
+		tasks = append(tasks, plan.Task{Host: h.Name, Phase: p.Name(), Steps: append(steps, own...)})
 	}
 	return tasks, nil
 }
