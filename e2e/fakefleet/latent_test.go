@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/muster-project/muster/cluster"
@@ -37,4 +38,16 @@ func TestStatusWarnsOfLatentFaults(t *testing.T) {
 		c.Close()
 		f.must(os.Rename(file+".kept", file))
 	}
+}
+
+// A cluster of an earlier release lacks the services for volumes until its next apply.
+func TestServicesThatNoHostHasYetAreNotDown(t *testing.T) {
+	f := installed(t, fakefleet.Shape{ControlPlanes: 1, Workers: 1})
+	f.edit("backup: {", "addons: {local-path: {}}\nbackup: {")
+	f.open(func(c *cluster.Cluster) {
+		st, err := c.Status(t.Context())
+		if issues := st.Issues(); err != nil || slices.ContainsFunc(issues, func(i cluster.Issue) bool { return strings.Contains(i.Says, "not running") }) {
+			t.Errorf("%+v, %v", issues, err)
+		}
+	})
 }

@@ -105,6 +105,8 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	}
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
 	enforced := l.enforcesPolicies()
+	l.awaitsApply(units.ImageGuard())
+	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController())
 	l.reportEarly()
 	l.controlPlane(ctx)
 	ctx, cancel := l.time.during(ctx, explaining)
@@ -141,7 +143,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.addLostData()
 	l.addUnlisted(members)
 	l.addIgnoredPolicies(ctx, enforced)
-	l.addVolumes(ctx)
+	l.addVolumes(ctx, backsUpVolumes)
 	l.addClosedWorkers()
 	for _, f := range cutOff {
 		l.host(f.host).found(f.finding)

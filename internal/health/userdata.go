@@ -13,9 +13,9 @@ import (
 	"github.com/muster-project/muster/internal/health/query"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
+	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/inventory"
-	"github.com/muster-project/muster/templates"
 )
 
 // DeletedVolume is a local-path volume whose claim was deleted.
@@ -51,23 +51,31 @@ func (l *look) addDeletedVolumes(all []volumes.Volume) {
 	slices.SortFunc(l.status.DeletedVolumes, func(a, b DeletedVolume) int { return a.KeptUntil.Compare(b.KeptUntil) })
 }
 
-// enforcesPolicies reports whether the cluster has what enforces NetworkPolicies. If the inventory has the add-on and
-// no node has its unit, `muster apply` has not added it yet, and the unit does not count as down.
+// enforcesPolicies reports whether the cluster has what enforces NetworkPolicies.
 func (l *look) enforcesPolicies() bool {
 	if _, on := l.cluster.Addon(catalogue.NetworkPolicies); !on {
 		return l.cluster.Network.CNI == inventory.CustomCNI
 	}
-	const absent = templates.NetworkPoliciesService + " inactive"
-	for i, h := range l.status.Hosts {
-		if l.cluster.Hosts[i].IsNode() && h.Asked && !h.Bare() && !slices.Contains(h.Units, absent) {
-			return true
+	return !l.awaitsApply(units.NetworkPolicies())
+}
+
+// awaitsApply reports whether no host has some services, as in a cluster that an earlier release has installed. Their
+// units do not count as down then.
+func (l *look) awaitsApply(services ...units.Service) bool {
+	var absent []string
+	for _, s := range services {
+		absent = append(absent, s.Unit+" inactive")
+		for i, h := range l.status.Hosts {
+			if slices.ContainsFunc(s.Roles, l.cluster.Hosts[i].Has) && h.Asked && !h.Bare() && !slices.Contains(h.Units, s.Unit+" inactive") {
+				return false
+			}
 		}
 	}
 	for i := range l.status.Hosts {
 		h := &l.status.Hosts[i]
-		h.Units = slices.DeleteFunc(h.Units, func(unit string) bool { return unit == absent })
+		h.Units = slices.DeleteFunc(h.Units, func(unit string) bool { return slices.Contains(absent, unit) })
 	}
-	return false
+	return true
 }
 
 // addIgnoredPolicies reports NetworkPolicies that have no effect, on a control plane.

@@ -31,6 +31,8 @@ type Volume struct {
 	Problems    []string  `json:"problems,omitempty"`
 }
 
+const notBegun = "`muster apply` begins its backups"
+
 // DescribeVolume returns the state of a volume in a cluster.
 func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 	b, _ := v.Record.Newest(volumes.Choice{})
@@ -41,7 +43,7 @@ func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 		d.Unprotected = "it needs no backups"
 	case v.Foreign != "":
 	case !units.Volumes().Wanted(inv) && v.Record.Schema == "":
-		d.Unprotected = "`muster apply` begins its backups"
+		d.Unprotected = notBegun
 	default:
 		d.Problems = v.Problems()
 		if age := time.Since(cmp.Or(b.Time, v.Metadata.CreationTimestamp)); !v.Released() && len(d.Problems) == 0 && age > 2*v.Interval(inv.Backup.Every)+grace {
@@ -52,7 +54,7 @@ func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 }
 
 // addVolumes reports the problems of backups on a control plane, as the host of a volume may be down or gone.
-func (l *look) addVolumes(ctx context.Context) {
+func (l *look) addVolumes(ctx context.Context, backedUp bool) {
 	l.read(ctx, func(get kube.Get) {
 		s, _ := volumes.ReadSurvey(get) // the probes report an API server that fails
 		l.addDeletedVolumes(s.Volumes)
@@ -65,6 +67,9 @@ func (l *look) addVolumes(ctx context.Context) {
 				continue
 			}
 			d := DescribeVolume(l.cluster.Inventory, v)
+			if !backedUp && v.Record.Schema == "" {
+				d.Unprotected, d.Problems = cmp.Or(d.Unprotected, notBegun), nil
+			}
 			l.status.Volumes = append(l.status.Volumes, d)
 			if t, _ := s.TaskOf(v.Name()); t.Lost && t.Failures > 0 {
 				found(fault.VolumeLost, fmt.Sprintf("the volume %s is lost, and not restored yet: %s", d.Claim, t.Progress))
