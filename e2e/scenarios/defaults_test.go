@@ -128,7 +128,7 @@ func (u *user) getsDefaults(t *testing.T) {
 func (u *user) bindsAgain(t *testing.T) {
 	volume, dir := u.openShop(t)
 	u.closeShop(t, volume)
-	u.endsWith(t, 0, "status", "1 deleted claim: shop/db on w-1")
+	u.endsWith(t, 0, "status", "1 deleted or replaced volume: shop/db on w-1")
 	u.on(t, "w-1", "test -f "+dir+"/table")
 	u.kubectl(t, "patch", "pv", volume, "-p", `{"spec": {"claimRef": {"uid": null}}}`)
 	if again, _ := u.openShop(t); again != volume {
