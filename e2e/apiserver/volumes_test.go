@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"net/http"
 	"net/netip"
@@ -151,6 +152,36 @@ func TestAWriterThatIsNotPausedGivesNoGoodBackup(t *testing.T) {
 	err := s.run(volumes.Task{Kind: volumes.BackUp})
 	if b, good := s.volume().Record.Newest(volumes.Choice{}); good || err == nil || !strings.Contains(err.Error(), "was not paused") {
 		t.Errorf("%v, and the newest good backup is %+v", err, b)
+	}
+}
+
+// refusals reports that the controller has logged a refused connection.
+type refusals chan struct{}
+
+func (r refusals) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("connection refused")) {
+		select {
+		case r <- struct{}{}:
+		default:
+		}
+	}
+	return len(line), nil
+}
+
+func TestANodeThatStartsAfterTheControllerFailsNoBackup(t *testing.T) {
+	s := newSite(t, "late")
+	s.addVolume()
+	server.Kubectl(t, "", "patch", "node", "a", "--subresource=status", "--type=merge", "-p", `{"status": {"addresses": [{"type": "InternalIP", "address": "127.0.0.9"}]}}`)
+	refused := make(refusals, 1)
+	s.controller.Log = log.New(refused, "", 0)
+	s.start()
+	select {
+	case <-refused:
+	case <-time.After(2 * time.Minute):
+		t.Fatal("the controller has not tried the node")
+	}
+	if problem := s.volume().Record.Problem; problem != "" {
+		t.Errorf("the volume has the problem %q", problem)
 	}
 }
 

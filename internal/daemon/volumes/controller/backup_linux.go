@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/muster-project/muster/internal/daemon/volumes/protocol"
@@ -46,6 +47,9 @@ func (l *leader) backUp(ctx context.Context, group []volumes.Volume, manual bool
 		}
 	}
 	failed := l.create(ctx, group, manual)
+	if !manual && errors.Is(failed, syscall.ECONNREFUSED) && !elapsed(l.nodes.since, retryAfter) {
+		return failed // after an install or a power cut, nodes may start later than the controller: the next round tries again
+	}
 	errs := []error{failed}
 	for _, v := range group {
 		_, err := l.store.UpdateRecord(ctx, v.Record, func(r *volumes.Record) {
