@@ -20,7 +20,7 @@
 //
 //   - install and change: [Cluster.PutAside], [Cluster.Init], [Cluster.RunSample], [Cluster.Adopt], [Cluster.Apply], [Cluster.Undo], [Cluster.Reset]
 //   - versions: [Cluster.Upgrade], [Cluster.Rollback], [Cluster.RollbackEtcd]
-//   - hosts: [Cluster.Join], [Cluster.Remove], [Cluster.Replace], [Cluster.Maintain], [Cluster.Roll], [Cluster.Scale]
+//   - hosts: [Cluster.Join], [Cluster.Remove], [Cluster.Replace], [Cluster.Swap], [Cluster.Maintain], [Cluster.Roll], [Cluster.Scale]
 //   - data: [Cluster.MoveVolume], [Cluster.RestoreVolume], [Cluster.RestoreNamespace]
 //   - keys: [Cluster.RotateCA], [Cluster.RotateKeys], [Cluster.Revoke]
 //   - disasters: [Cluster.Recover], [Cluster.Restore], [Cluster.SetUpStandby], [Cluster.CheckStandby], [Cluster.Failover], [Cluster.Switchover]

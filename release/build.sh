@@ -15,7 +15,7 @@ if [ "$(uname -sm)" != "Linux x86_64" ]; then
 fi
 
 if [[ $version != *-dev* ]]; then
-  go run ./cmd/internal/checksums -check
+  "${GO:-go}" run ./cmd/internal/checksums -check
 fi
 
 if [ ! -f "$key.pub" ]; then

@@ -4,6 +4,7 @@ package release_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -15,6 +16,7 @@ import (
 const fakeGo = `#!/bin/bash
 case $* in
 */manual\ *) exec touch "${*: -1}/muster.1" ;;
+*/checksums\ -check) exec test -n "$RECORDED" ;;
 */nfpm@*) echo "$ARCH $VERSION" >"${*: -1}"; exit ;;
 esac
 out=${*: -2:1}
@@ -41,6 +43,10 @@ func TestReleaseHasEachSupportedVersion(t *testing.T) {
 	t.Setenv("GO", program)
 	t.Setenv("RELEASE_KEY", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("VERSION", "0.9.1")
+	if exec.CommandContext(t.Context(), "./build.sh", dist).Run() == nil {
+		t.Error("a release was built without the checksums of the projects' files")
+	}
+	t.Setenv("RECORDED", "yes")
 	run(t, ".", "./build.sh", dist)
 	sums, err := os.ReadFile(filepath.Join(dist, "SHA256SUMS"))
 	if err != nil {
