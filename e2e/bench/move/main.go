@@ -84,7 +84,8 @@ type bench struct {
 
 func (b *bench) install(ctx context.Context) error {
 	archive, manifest := filepath.Join(filepath.Dir(b.Kubeconfig()), "image.tar"), filepath.Join(filepath.Dir(b.Kubeconfig()), "workload.yaml")
-	top := fmt.Sprintf("addons: {local-path: {}}\nimages: [%s]\nmanifests: [%s]", archive, manifest)
+	// With a smaller reserve, the kernel of a lab machine can hang when rsync's stream has filled its page cache.
+	top := fmt.Sprintf("sysctl: {vm.min_free_kbytes: 262144}\naddons: {local-path: {}}\nimages: [%s]\nmanifests: [%s]", archive, manifest)
 	image := databases.Image{Name: "shop/databases:1", Programs: []string{"/usr/bin/rsync"}}
 	if err := errors.Join(image.Write(ctx, archive), os.WriteFile(manifest, workload, 0o600), b.Configure(top, "")); err != nil {
 		return err
