@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -98,12 +99,20 @@ func (s *Server) spawn(fail func(error), program string, args ...string) {
 	cmd := exec.Command(s.path(program), args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also after a panic of a test
-	if err := cmd.Start(); err != nil {
+	started := make(chan error)
+	s.running.Go(func() {
+		runtime.LockOSThread() // the signal comes when this thread ends, as that of a goroutine which has run restic does
+		err := cmd.Start()
+		started <- err
+		if err == nil {
+			fail(errors.Join(cmd.Wait(), s.withLog(program, "has ended")))
+		}
+	})
+	if err := <-started; err != nil {
 		fail(err)
 		return
 	}
 	s.processes = append(s.processes, cmd)
-	s.running.Go(func() { fail(errors.Join(cmd.Wait(), s.withLog(program, "has ended"))) })
 }
 
 // await waits until a path can be read, which shows that a program works.
