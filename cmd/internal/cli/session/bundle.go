@@ -17,6 +17,7 @@ import (
 	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundles"
 	"github.com/muster-project/muster/internal/catalogue"
+	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/internal/version/buildinfo"
@@ -51,7 +52,7 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 // complete adds to the bundle that a muster from `go install` has built what it lacks for an inventory, and some more
 // artifacts. It reports whether it has changed the bundle.
 func complete(ctx context.Context, s console.Streams, b *bundle.Bundle, inv inventory.Inventory, more ...string) (bool, error) {
-	if !buildinfo.Installed() || b == nil || b.Packed() || b.Release() != version.Version {
+	if !buildinfo.Installed() || b == nil || b.Packed() || b.Release() != version.Version || len(inv.BundleKeys) > 0 {
 		return false, nil
 	}
 	wanted := slices.Clone(more)
@@ -71,7 +72,8 @@ func complete(ctx context.Context, s console.Streams, b *bundle.Bundle, inv inve
 	}
 	slices.Sort(wanted)
 	_, err := build.Build(ctx, build.Options{
-		Kubernetes: b.Kubernetes(), Out: b.Dir(), Only: slices.Compact(wanted), IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s),
+		Kubernetes: kubernetes.Nearest(b.Kubernetes()).Version, // the bundle may have a patch release
+		Out:        b.Dir(), Only: slices.Compact(wanted), IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s),
 	})
 	return true, err
 }
