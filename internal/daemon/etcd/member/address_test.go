@@ -3,11 +3,13 @@
 package member_test
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/muster-project/muster/internal/daemon/etcd"
 	"github.com/muster-project/muster/internal/daemon/etcd/etcdtest"
+	"github.com/muster-project/muster/internal/daemon/etcd/member"
 )
 
 // relocated stops the members, and returns their configurations with new addresses for the first n.
@@ -39,6 +41,7 @@ func TestMembersGetNewAddresses(t *testing.T) {
 		moved := relocated(t, ca, all, n)
 		if round == 1 {
 			killedAt(t, moved[0], "skipped the applied entries")
+			one(t, member.StartMark(moved[0].DataDir)) // by which a crash on a damaged page is noticed
 			killedAt(t, moved[1], "started")
 		}
 		for i, c := range moved {
@@ -61,5 +64,16 @@ func TestMembersGetNewAddresses(t *testing.T) {
 	fourth := start(t, etcdtest.Joining(t, ca, configs(all), "m4")).waitReady()
 	if got := countKeys(t, fourth); got != keys {
 		t.Errorf("a member that joins after the moves has %d keys, want %d", got, keys)
+	}
+}
+
+func TestAMemberWithoutADatabaseStartsFromItsLog(t *testing.T) {
+	t.Parallel()
+	m := cluster(t, etcdtest.NewCA(t), "m1")[0]
+	putKeys(t, m)
+	m.stopNow()
+	remove(t, filepath.Join(m.c.DataDir, "member/snap/db"))
+	if got := countKeys(t, start(t, m.c).waitReady()); got != keys {
+		t.Errorf("it has %d keys, want %d", got, keys)
 	}
 }

@@ -165,8 +165,11 @@ func openLog(dir string, from *walpb.Snapshot) (*wal.WAL, error) {
 	return w, nil
 }
 
-// readMembers returns the members that a database has.
+// readMembers returns the members that a database has; none without a database, which etcd creates from its log.
 func readMembers(file string) ([]etcdmembers.Member, error) {
+	if info, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil, nil
+	}
 	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", file, err)

@@ -93,6 +93,8 @@ func (r runner) once(ctx context.Context) error {
 	if data == (identity{}) {
 		begin, err = r.begin(ctx)
 	} else {
+		// Without the mark, only the next start knows less.
+		_ = os.WriteFile(startMark(r.c.DataDir), nil, 0o600)
 		moved, err = r.locatePeers(data.member)
 	}
 	if err != nil {
@@ -117,10 +119,6 @@ func (r runner) start(begin beginning) (*embed.Etcd, error) {
 	}
 	if err != nil {
 		return nil, err
-	}
-	if begin.state == "" {
-		// Without the mark, only the next start knows less.
-		_ = os.WriteFile(startMark(r.c.DataDir), nil, 0o600)
 	}
 	writes := &lostWrites{settle: r.c.Heartbeat, election: r.c.Election}
 	cfg.GRPCAdditionalServerOptions = append(cfg.GRPCAdditionalServerOptions, grpc.ChainUnaryInterceptor(writes.intercept))
