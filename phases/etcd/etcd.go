@@ -107,6 +107,7 @@ func (Phase) ForJoin(j phases.Join, t plan.Task) (plan.Task, bool) {
 // Plan installs and starts every member; see waits for their order.
 func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 	var tasks []plan.Task
+	moved := preflight.MovedMembers(c.Inventory, c.Facts)
 	for _, h := range c.WithRole(inventory.Etcd) {
 		programs, err := c.On(h).Programs("muster-etcd")
 		if err != nil {
@@ -119,7 +120,7 @@ func (p Phase) Plan(c phases.Cluster) ([]plan.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		if slices.Contains(preflight.MovedMembers(c.Inventory, c.Facts), h.Name) {
+		if slices.Contains(moved, h.Name) {
 			steps = append(steps, preflight.WriteMark(c.Inventory, h))
 		}
 		tasks = append(tasks, install, plan.Task{

@@ -27,6 +27,8 @@ type Finding struct {
 	Measured string         `json:"measured"`
 	Wanted   string         `json:"wanted"`
 	Remedy   string         `json:"remedy"`
+
+	preparable bool // see Preparable
 }
 
 // subject is a host with everything that the checks need.
@@ -87,7 +89,7 @@ func Check(inv inventory.Inventory, all map[string]facts.Facts, demote []string)
 			if slices.Contains(demote, c.name) || f.Cluster != "" && f.Kubeadm == nil && slices.Contains(onlyStopInstalls, c.name) {
 				severity = Warning
 			}
-			found := Finding{h.Name, c.name, severity, measured, c.wanted, c.remedyFor(s)}
+			found := Finding{Host: h.Name, Check: c.name, Severity: severity, Measured: measured, Wanted: c.wanted, Remedy: c.remedyFor(s)}
 			if s.prepared(&found) {
 				findings = append(findings, found)
 			}

@@ -40,10 +40,13 @@ func Mark(inv inventory.Inventory, h inventory.Host) string {
 }
 
 // HostName returns the name in the mark of a host, or "" without a mark.
-func HostName(mark string) string {
+func HostName(mark string) string { return value(mark, "host") }
+
+// value returns what follows a title in the mark of a host, or "".
+func value(mark, title string) string {
 	for line := range strings.Lines(mark) {
-		if name, ok := strings.CutPrefix(line, "host: "); ok {
-			return strings.TrimSpace(name)
+		if text, ok := strings.CutPrefix(line, title+": "); ok {
+			return strings.TrimSpace(text)
 		}
 	}
 	return ""
@@ -71,7 +74,7 @@ func MovedMembers(inv inventory.Inventory, all map[string]facts.Facts) []string 
 		if f.Database || !asked {
 			withData++
 		}
-		if had := address(f.Mark); f.Database && had != "" && had != h.Address.String() {
+		if had, _, _ := strings.Cut(value(f.Mark, "address"), ", "); f.Database && had != "" && had != h.Address.String() {
 			moved = append(moved, h.Name)
 		}
 	}
@@ -79,16 +82,6 @@ func MovedMembers(inv inventory.Inventory, all map[string]facts.Facts) []string 
 		return nil
 	}
 	return moved
-}
-
-// address returns the first address in the mark of a host, or "".
-func address(mark string) string {
-	for line := range strings.Lines(mark) {
-		if strings.HasPrefix(line, "address: ") {
-			return hosts(strings.TrimSpace(line))[0]
-		}
-	}
-	return ""
 }
 
 // WriteMark returns the step that writes the mark of a host.

@@ -21,9 +21,7 @@ func (f family) manager() string {
 }
 
 // Preparable reports whether the key prepare would mend a finding.
-func Preparable(f Finding) bool { return strings.HasSuffix(f.Remedy, orPrepare) }
-
-const orPrepare = "; or set `prepare: true` in the inventory, and muster does it"
+func Preparable(f Finding) bool { return f.preparable }
 
 // canPrepare reports whether preparation mends a finding of this host.
 func (s subject) canPrepare(f Finding) bool {
@@ -47,7 +45,8 @@ func (s subject) prepared(f *Finding) (remains bool) {
 	case !s.canPrepare(*f):
 		return true
 	case !s.inventory.Settings.Prepare:
-		f.Remedy += orPrepare
+		f.preparable = true
+		f.Remedy += "; or set `prepare: true` in the inventory, and muster does it"
 		return true
 	}
 	f.Severity, f.Remedy = Warning, "`muster apply` mends it"

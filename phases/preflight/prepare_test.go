@@ -22,7 +22,7 @@ func TestPreparation(t *testing.T) {
 	}{
 		{"", "debian", nil, "[programs error swap error]", `^\[\]$`},
 		{"packages: [nfs-utils]", "rhel", nil, "[programs error swap error]", `^\[packages nfs-utils\]$`},
-		{"prepare: true", "rhel", nil, "[]", `^\[packages iptables-nft packages chrony .*turn swap off\]$`},
+		{"prepare: true", "rhel", nil, "[]", `^\[packages iptables-nft packages chrony .* turn swap off\]$`},
 		{"prepare: true", "arch", nil, "[programs error]", `^\[link .* turn swap off\]$`},
 		{"prepare: true\nkubelet: {failSwapOn: false}", "debian", []string{"kubelet.service"}, "[programs warning time-service warning]", `^\[packages iptables\]$`},
 	} {
@@ -34,6 +34,9 @@ func TestPreparation(t *testing.T) {
 		for _, f := range Check(c.Inventory, c.Facts, nil) {
 			if slices.Contains([]string{"programs", "swap", "time-service"}, f.Check) {
 				found = append(found, f.Check, string(f.Severity))
+				if Preparable(f) == c.Settings.Prepare {
+					t.Errorf("%q on %s: %s is preparable: %t", test.keys, test.system, f.Check, Preparable(f))
+				}
 			}
 		}
 		steps, err := preparation(c, c.Hosts[1])

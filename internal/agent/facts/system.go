@@ -24,7 +24,6 @@ type System struct {
 	Nft     string   `json:",omitempty"` // as 1.0.2
 	// NoModules are those of Modules that the kernel does not have, and Denied those that it may not load.
 	NoModules, Denied []string `json:",omitempty"`
-
 	// Firewalls are step.UFW and step.Firewalld, as far as they run or start at boot.
 	Firewalls []string `json:",omitempty"`
 	// Managed reports whether muster has added rules to them. Opened is the sum of these rules,
