@@ -147,7 +147,10 @@ func oidcPlugin(o inventory.OIDC) *kubeconfig.Plugin {
 // entry returns an entry without credentials.
 func (c *Cluster) entry(ctx context.Context, name string) (kubeconfig.Entry, error) {
 	ca, err := c.Pool.Authority(ctx, pki.Kubernetes)
-	return kubeconfig.Entry{Name: name, Server: "https://" + c.endpoint(ctx), CA: ca}, err
+	if err != nil {
+		return kubeconfig.Entry{}, err
+	}
+	return kubeconfig.Entry{Name: name, Server: "https://" + c.endpoint(ctx), CA: ca}, nil
 }
 
 // endpoint returns api.endpoint. If that is the address of a control plane that has left the cluster or does not
