@@ -50,13 +50,15 @@ func (c *campaign) staticVolume(t *testing.T) {
 	c.says(t, 0, []string{"Backups of 1 volume"}, "status")
 }
 
-// says is exits for a text that may be wrapped.
-func (u *user) says(t *testing.T, code int, texts []string, args ...string) {
+// says is exits for a text that may be wrapped. It returns the output on one line.
+func (u *user) says(t *testing.T, code int, texts []string, args ...string) string {
 	t.Helper()
 	r := u.exits(t, code, "", args...)
+	said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
 	for _, text := range texts {
-		contains(t, strings.Join(strings.Fields(r.stdout+r.stderr), " "), text)
+		contains(t, said, text)
 	}
+	return said
 }
 
 func (c *campaign) largerReservation(t *testing.T) {
@@ -66,7 +68,13 @@ func (c *campaign) largerReservation(t *testing.T) {
 	for _, command := range []string{"plan", "apply"} {
 		c.says(t, 2, []string{"no room for Deployment default/shop"}, command)
 	}
-	c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory", "rolled back, and works again", ": not changed"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
+	said := c.says(t, 5, []string{"correct kubelet.kubeReserved.memory in the inventory"}, "apply", "--ignore", "pod-room", "w-1", "w-2")
+	first, second := "w-1", "w-2"
+	if strings.Contains(said, "w-1: not changed") { // either may get the change first
+		first, second = second, first
+	}
+	contains(t, said, first+": rolled back, and works again")
+	contains(t, said, second+": not changed")
 	c.shopServes(t)
 }
 
