@@ -253,7 +253,7 @@ func TestOpenFaults(t *testing.T) {
 	}
 	nameless, _ := ociLayout(t, "org.opencontainers.image.ref.name", "latest")
 	for file, want := range map[string]string{
-		text: "is not an archive of images", t.TempDir(): "has no OCI layout", nameless: "--name shop/web:1", packed(t, t.TempDir()): "is not an archive of images",
+		text: "is not a usable archive of images", t.TempDir(): "has no OCI layout", nameless: "--name shop/web:1", packed(t, t.TempDir()): "is not a usable archive of images",
 	} {
 		if _, _, err := image.Open(t.Context(), file, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", file, err, want)

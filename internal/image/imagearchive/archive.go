@@ -4,7 +4,7 @@
 // an OCI layout, and those that `docker save` has written before Docker 25. Both may be compressed with gzip.
 //
 // A node receives an OCI layout that has only the content for its architecture, and the names by which the kubelet
-// requests the images. Layers are never kept in memory, or in a temporary file.
+// requests the images. Layers are never kept in memory, and only Extract writes them to files.
 package imagearchive
 
 import (
@@ -27,6 +27,7 @@ type Archive struct {
 	documents map[string][]byte
 	sizes     map[string]int64 // of all content, by digest
 	images    []image
+	extractTo string // a directory that gets all content during the scan, or ""
 }
 
 // image is a manifest or an index with one of its names.
@@ -56,39 +57,60 @@ func Read(ctx context.Context, path string) (*Archive, error) {
 	if a := checked.byPath[path]; a != nil && os.SameFile(a.info, info) && a.info.Size() == info.Size() && a.info.ModTime().Equal(info.ModTime()) {
 		return a, nil
 	}
-	a := &Archive{Path: path, info: info, entries: map[string]entry{}, documents: map[string][]byte{}, sizes: map[string]int64{}}
-	err = a.scan(ctx)
+	a := newArchive(path)
+	a.info = info
+	all, err := a.read(ctx)
 	if err == nil {
-		err = a.findImages()
-	}
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("it is truncated (%w)", io.ErrUnexpectedEOF)
+		err = a.addNamed(all)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is not a usable archive of images: %w; copy or save it again", path, err)
+		return nil, a.unusable(ctx, err)
 	}
 	checked.byPath[path] = a
 	return a, nil
 }
 
-func (a *Archive) findImages() (err error) {
-	_, isLayout := a.entries[layoutFile]
-	_, isDocker := a.entries[dockerFile]
-	switch {
-	case isLayout:
-		err = a.readLayout()
-	case isDocker:
-		err = a.readDocker()
-	default:
-		return errors.New("it has neither an OCI layout nor the manifest.json of `docker save`")
+func newArchive(path string) *Archive {
+	return &Archive{Path: path, entries: map[string]entry{}, documents: map[string][]byte{}, sizes: map[string]int64{}}
+}
+
+// read scans the file, and lists its images.
+func (a *Archive) read(ctx context.Context) (all []listed, err error) {
+	if err = a.scan(ctx); err == nil {
+		all, err = a.list()
 	}
-	if err == nil && len(a.images) == 0 {
-		return errors.New("it has no image")
+	if err == nil && len(all) == 0 {
+		err = errors.New("it has no image")
 	}
-	return err
+	return all, err
+}
+
+// unusable explains an error of read.
+func (a *Archive) unusable(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = fmt.Errorf("it is truncated (%w)", io.ErrUnexpectedEOF)
+	}
+	return fmt.Errorf("%s is not a usable archive of images: %w; copy or save it again", a.Path, err)
+}
+
+// addNamed records the images under the names by which the kubelet requests them.
+func (a *Archive) addNamed(all []listed) error {
+	for _, i := range all {
+		if !strings.ContainsAny(i.name, ":/") {
+			return fmt.Errorf("the image %.19s has no name for pods to refer to, such as shop/web:1", i.target.Digest)
+		}
+		names := []string{Normalize(i.name)}
+		if !strings.Contains(i.name, "@") && !i.generated {
+			names = append(names, Normalize(i.name+"@"+i.target.Digest))
+		}
+		if err := a.add(i.target, names); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Lacks returns the names of the images that the archive does not have for an architecture. It leaves out the

@@ -59,6 +59,8 @@ type Document struct {
 	Manifests     []Descriptor `json:"manifests,omitempty"`
 	Config        Descriptor   `json:"config,omitzero"`
 	Layers        []Descriptor `json:"layers,omitempty"`
+
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // config is the configuration of an image.
@@ -101,33 +103,34 @@ func decode[T config | Document | []dockerImage](a *Archive, digest, what string
 	return parsed, nil
 }
 
-func (a *Archive) readLayout() error {
-	index, err := decode[Document](a, a.file(indexFile).digest, indexFile)
-	if err != nil {
-		return err
-	}
-	for _, d := range index.Manifests {
-		if d.Annotations[referrerOf] != "" { // a signature or an attestation
-			continue
-		}
-		name := NameOf(d.Annotations)
-		if !strings.ContainsAny(name, ":/") { // only a tag, or nothing
-			return unnamed(d.Digest)
-		}
-		name = Normalize(name)
-		names := []string{name}
-		if !strings.Contains(name, "@") {
-			names = append(names, Normalize(name+"@"+d.Digest))
-		}
-		if err := a.add(d, names); err != nil {
-			return err
-		}
-	}
-	return nil
+// listed is an image with the name that the archive has for it, which may be only a tag, or empty.
+type listed struct {
+	name   string
+	target Descriptor
+	// generated is set for a manifest that the archive lacks. Its digest is not that of a registry, and so is no name.
+	generated bool
 }
 
-func unnamed(digest string) error {
-	return fmt.Errorf("the image %.19s has no name for pods to refer to, such as shop/web:1", digest)
+func (a *Archive) list() ([]listed, error) {
+	_, isLayout := a.entries[layoutFile]
+	_, isDocker := a.entries[dockerFile]
+	switch {
+	case isLayout:
+		return a.listLayout()
+	case isDocker:
+		return a.listDocker()
+	}
+	return nil, errors.New("it has neither an OCI layout nor the manifest.json of `docker save`")
+}
+
+func (a *Archive) listLayout() (all []listed, err error) {
+	index, err := decode[Document](a, a.file(indexFile).digest, indexFile)
+	for _, d := range index.Manifests {
+		if d.Annotations[referrerOf] == "" { // which is a signature or an attestation
+			all = append(all, listed{name: NameOf(d.Annotations), target: d})
+		}
+	}
+	return all, err
 }
 
 // dockerImage is an item of manifest.json.
@@ -137,36 +140,36 @@ type dockerImage struct {
 	Layers   []string
 }
 
-// readDocker generates the manifests, which the format lacks. So their digests are not those of a registry, and are no names.
-func (a *Archive) readDocker() error {
-	all, err := decode[[]dockerImage](a, a.file(dockerFile).digest, dockerFile)
+func (a *Archive) listDocker() (all []listed, err error) {
+	images, err := decode[[]dockerImage](a, a.file(dockerFile).digest, dockerFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, i := range all {
+	for _, i := range images {
 		manifest, err := a.dockerManifest(i)
 		if err != nil {
-			return err
+			return nil, err
+		}
+		d, err := a.generate(manifestType, manifest)
+		if err != nil {
+			return nil, err
 		}
 		if len(i.RepoTags) == 0 {
-			return unnamed(manifest.Config.Digest)
+			i.RepoTags = []string{""}
 		}
-		text, err := json.Marshal(manifest)
-		if err != nil {
-			return err
-		}
-		d := Descriptor{MediaType: manifestType, Digest: digestOf(text), Size: int64(len(text))}
-		a.documents[d.Digest] = text
-		a.sizes[d.Digest] = d.Size
-		var names []string
 		for _, tag := range i.RepoTags {
-			names = append(names, Normalize(tag))
-		}
-		if err := a.add(d, names); err != nil {
-			return err
+			all = append(all, listed{tag, d, true})
 		}
 	}
-	return nil
+	return all, nil
+}
+
+// generate adds a manifest or an index to the content.
+func (a *Archive) generate(mediaType string, doc Document) (Descriptor, error) {
+	text, err := json.Marshal(doc)
+	d := Descriptor{MediaType: mediaType, Digest: digestOf(text), Size: int64(len(text))}
+	a.documents[d.Digest], a.sizes[d.Digest] = text, d.Size
+	return d, err
 }
 
 // dockerManifest compares the configuration with the digest in its name, and the layers with the digests in the configuration.

@@ -44,8 +44,12 @@ func (a *Archive) scan(ctx context.Context) error {
 		case tar.TypeLink:
 			a.entries[name] = entry{link: path.Clean(h.Linkname)}
 		case tar.TypeReg:
-			buffered.Reset(content)
-			if err := a.scanFile(name, h.Size, buffered); err != nil {
+			scan := func(content io.Reader) (string, error) {
+				buffered.Reset(content)
+				err := a.scanFile(name, h.Size, buffered)
+				return a.entries[name].digest, err
+			}
+			if err := a.keep(content, scan); err != nil {
 				return err
 			}
 		}

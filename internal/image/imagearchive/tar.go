@@ -12,10 +12,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"path/filepath"
-	"strings"
-
-	"github.com/muster-project/muster/internal/system/atomicfile"
 )
 
 func isGzip(r *bufio.Reader) bool {
@@ -38,7 +34,7 @@ func (i interruptible) Read(p []byte) (int, error) {
 
 // each calls do for all entries of a tar file, with their cleaned names.
 func each(ctx context.Context, file string, do func(name string, h *tar.Header, content io.Reader) error) error {
-	plain, err := OpenTar(ctx, file)
+	plain, err := openTar(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -59,9 +55,22 @@ func each(ctx context.Context, file string, do func(name string, h *tar.Header, 
 	}
 }
 
-// OpenTar returns the content of a tar file, which may be compressed with gzip. Reading ends with ctx.
-func OpenTar(ctx context.Context, file string) (io.ReadCloser, error) {
-	f, err := os.Open(file)
+// openPacked opens a file, or the files of a directory as a tar file.
+func openPacked(file string) (io.ReadCloser, error) {
+	if info, err := os.Stat(file); err != nil || !info.IsDir() {
+		return os.Open(file)
+	}
+	r, w := io.Pipe()
+	go func() { // it ends when r is closed
+		out := tar.NewWriter(w)
+		w.CloseWithError(errors.Join(out.AddFS(os.DirFS(file)), out.Close()))
+	}()
+	return r, nil
+}
+
+// openTar returns the content of a tar file, which may be compressed with gzip. Reading ends with ctx.
+func openTar(ctx context.Context, file string) (io.ReadCloser, error) {
+	f, err := openPacked(file)
 	if err != nil {
 		return nil, err
 	}
@@ -76,32 +85,4 @@ func OpenTar(ctx context.Context, file string) (io.ReadCloser, error) {
 		io.Reader
 		io.Closer
 	}{plain, f}, nil
-}
-
-// ExtractLayout writes the OCI layout of an archive to a directory, and reports whether the archive has one.
-func ExtractLayout(ctx context.Context, file, dir string) (isLayout bool, err error) {
-	root, err := os.OpenRoot(dir) // no name leads out of it
-	if err != nil {
-		return false, err
-	}
-	defer root.Close()
-	err = each(ctx, file, func(name string, h *tar.Header, content io.Reader) error {
-		if h.Typeflag != tar.TypeReg || name != layoutFile && name != indexFile && !strings.HasPrefix(name, "blobs/") {
-			return nil
-		}
-		isLayout = isLayout || name == layoutFile
-		if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
-			return err
-		}
-		f, err := root.Create(name)
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(f, content)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return atomicfile.Explain(err, filepath.Join(dir, name), dir, 0)
-		}
-		return nil
-	})
-	return isLayout, err
 }
