@@ -14,6 +14,7 @@ import (
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
+	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
 )
 
@@ -93,7 +94,8 @@ func (c *Cluster) exchange(ctx context.Context, g Swap) (r Result, err error) {
 	}
 	names := c.withAddresses([]string{g.New, g.Old})
 	question := fmt.Sprintf("This adds %s to cluster %s. It then moves the volumes and pods of %s to other nodes, and resets that host.", names[0], c.Inventory.Cluster, names[1])
-	if !c.Options.DryRun {
+	losses := g.losses(c.withEvicted(ctx, c.withVolumes(ctx, s, g.Old), []string{g.Old}))
+	if r.Plan.Losses = losses; !c.Options.DryRun {
 		if _, err := c.consent(ctx, &r, question); err != nil {
 			return r, err
 		}
@@ -104,7 +106,7 @@ func (c *Cluster) exchange(ctx context.Context, g Swap) (r Result, err error) {
 		}
 	}
 	if c.Options.DryRun {
-		r.Question = &Question{Text: question}
+		r.Plan.Losses, r.Question = losses, &Question{Text: question, Losses: losses}
 		return r, nil
 	}
 	if r, err = c.planRemoval(ctx, Remove{Hosts: []string{g.Old}, Drain: g.Drain}); err != nil {
@@ -116,6 +118,22 @@ func (c *Cluster) exchange(ctx context.Context, g Swap) (r Result, err error) {
 		}
 	}
 	return c.runRemoval(ctx, r)
+}
+
+// losses returns those of the removal. Only after the new host has joined is it known which volumes can move.
+func (g Swap) losses(s State) []plan.Loss {
+	old := []string{g.Old}
+	volumes := s.VolumesOn(old)
+	s.volumes = nil
+	all := s.lostWith(old, false)
+	if !g.Drain.DeleteLocalData {
+		return all
+	}
+	for _, v := range volumes {
+		v.What += ", unless another node can take it"
+		all = append(all, v)
+	}
+	return all
 }
 
 // isLeaving reports whether a removal has got so far that a join would start the host's services again.

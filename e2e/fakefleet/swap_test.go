@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-project/muster/cluster"
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/phases/leave"
 )
 
@@ -23,12 +24,18 @@ func (f changing) without(host string) (undo func()) {
 	return f.edit(regexp.MustCompile(`- \{name: `+host+`,.*\n`).FindString(f.read(f.InventoryPath())), "")
 }
 
-func TestASwapContinuesAfterEachInterruption(t *testing.T) {
+// swapping returns a cluster whose inventory has cp-4 in place of cp-3.
+func swapping(t *testing.T) changing {
 	f := newChanging(t, fakefleet.Shape{ControlPlanes: 4})
 	undo := f.without("cp-4")
 	f.reach(cluster.Converge{})
 	undo()
 	f.without("cp-3")
+	return f
+}
+
+func TestASwapContinuesAfterEachInterruption(t *testing.T) {
+	f := swapping(t)
 	swap := func(ctx context.Context, old string) (err error) {
 		f.open(func(c *cluster.Cluster) {
 			c.Options.Confirm = cluster.Yes
@@ -66,6 +73,22 @@ func TestASwapContinuesAfterEachInterruption(t *testing.T) {
 	}
 	if problems := slices.Concat(f.Violations(), f.Problems()); len(problems) > 0 || !slices.Equal(members, []string{"cp-1", "cp-2", "cp-4"}) {
 		t.Errorf("members %q, problems %q", members, problems)
+	}
+}
+
+func TestASwapNamesItsLosses(t *testing.T) {
+	f := swapping(t)
+	f.AddObject(kube.Object(kube.Volumes, "", "data"),
+		"{spec: {local: {path: /data}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [cp-3]}]}]}}}}")
+	for _, deletes := range []bool{false, true} {
+		f.open(func(c *cluster.Cluster) {
+			c.Options.DryRun = true
+			r, err := c.Swap(t.Context(), cluster.Swap{Old: "cp-3", New: "cp-4", Drain: leave.Drain{Timeout: time.Minute, DeleteLocalData: deletes}})
+			f.must(err)
+			if q := r.Question.String(); !strings.Contains(q, "the backups on cp-3") || strings.Contains(q, "unless another node can take it") != deletes {
+				t.Errorf("with DeleteLocalData %t the question is %s", deletes, q)
+			}
+		})
 	}
 }
 
