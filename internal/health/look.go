@@ -106,7 +106,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
 	enforced := l.enforcesPolicies()
 	l.awaitsApply(units.ImageGuard())
-	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController())
+	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController()) && units.Volumes().Wanted(inv)
 	l.reportEarly()
 	l.controlPlane(ctx)
 	ctx, cancel := l.time.during(ctx, explaining)

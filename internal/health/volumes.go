@@ -13,7 +13,6 @@ import (
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/text/prose"
-	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/volumes"
 	"github.com/muster-project/muster/inventory"
 )
@@ -31,10 +30,8 @@ type Volume struct {
 	Problems    []string  `json:"problems,omitempty"`
 }
 
-const notBegun = "`muster apply` begins its backups"
-
-// DescribeVolume returns the state of a volume in a cluster.
-func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
+// DescribeVolume returns the state of a volume in a cluster, which may lack the services for its backups.
+func DescribeVolume(v volumes.Volume, every time.Duration, hasServices bool) Volume {
 	b, _ := v.Record.Newest(volumes.Choice{})
 	d := Volume{Claim: v.Claim(), Name: v.Name(), Node: v.Node(), Unprotected: v.Foreign, OptedOut: v.OptedOut, Backup: b.Time, Keeper: v.Record.Keeper}
 	const grace = time.Hour
@@ -42,11 +39,11 @@ func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 	case v.OptedOut:
 		d.Unprotected = "it needs no backups"
 	case v.Foreign != "":
-	case !units.Volumes().Wanted(inv) && v.Record.Schema == "":
-		d.Unprotected = notBegun
+	case !hasServices && v.Record.Schema == "":
+		d.Unprotected = "`muster apply` begins its backups"
 	default:
 		d.Problems = v.Problems()
-		if age := time.Since(cmp.Or(b.Time, v.Metadata.CreationTimestamp)); !v.Released() && len(d.Problems) == 0 && age > 2*v.Interval(inv.Backup.Every)+grace {
+		if age := time.Since(cmp.Or(b.Time, v.Metadata.CreationTimestamp)); !v.Released() && len(d.Problems) == 0 && age > 2*v.Interval(every)+grace {
 			d.Problems = []string{"it has no backup from the last " + prose.Ago(age)}
 		}
 	}
@@ -54,7 +51,7 @@ func DescribeVolume(inv inventory.Inventory, v volumes.Volume) Volume {
 }
 
 // addVolumes reports the problems of backups on a control plane, as the host of a volume may be down or gone.
-func (l *look) addVolumes(ctx context.Context, backedUp bool) {
+func (l *look) addVolumes(ctx context.Context, hasServices bool) {
 	l.read(ctx, func(get kube.Get) {
 		s, _ := volumes.ReadSurvey(get) // the probes report an API server that fails
 		l.addDeletedVolumes(s.Volumes)
@@ -66,10 +63,7 @@ func (l *look) addVolumes(ctx context.Context, backedUp bool) {
 			if v.Released() {
 				continue
 			}
-			d := DescribeVolume(l.cluster.Inventory, v)
-			if !backedUp && v.Record.Schema == "" {
-				d.Unprotected, d.Problems = cmp.Or(d.Unprotected, notBegun), nil
-			}
+			d := DescribeVolume(v, l.cluster.Inventory.Backup.Every, hasServices)
 			l.status.Volumes = append(l.status.Volumes, d)
 			if t, _ := s.TaskOf(v.Name()); t.Lost && t.Failures > 0 {
 				found(fault.VolumeLost, fmt.Sprintf("the volume %s is lost, and not restored yet: %s", d.Claim, t.Progress))

@@ -69,7 +69,8 @@ func listVolumes(ctx context.Context, c *session.Session, args []string) ([]list
 	for _, v := range s.Volumes {
 		t, _ := s.TaskOf(v.Name())
 		all = append(all, listedVolume{
-			Volume: health.DescribeVolume(c.Inventory, v), Deleted: v.Released(), Path: v.Spec.Local.Path, Requested: v.Spec.Capacity.Storage,
+			Volume:  health.DescribeVolume(v, c.Inventory.Backup.Every, c.Backups().ManagesVolumes(s)),
+			Deleted: v.Released(), Path: v.Spec.Local.Path, Requested: v.Spec.Capacity.Storage,
 			Task: t.Progress, Backups: append([]volumes.Backup{}, v.Record.Backups...),
 		})
 	}
