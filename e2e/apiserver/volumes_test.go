@@ -41,6 +41,9 @@ func (s *site) fill(dir string) map[string]string {
 		os.WriteFile(in("sparse"), []byte("head"), 0o600), os.Truncate(in("sparse"), 64<<20), os.Symlink("/etc", in("outside")), unix.Mkfifo(in("fifo"), 0o600),
 		os.Chown(in("link"), 70, 71), unix.Chmod(in("link"), 0o4750), unix.Setxattr(in("link"), "user.a", []byte("value"), 0), os.Chown(dir, 70, 72),
 	))
+	for _, name := range []string{".", "below", "link", "outside"} {
+		s.must(unix.Lsetxattr(in(name), "security.selinux", []byte("system_u:object_r:container_file_t:s0:c1,c2\x00"), 0))
+	}
 	return treetest.Describe(s, dir)
 }
 

@@ -33,33 +33,39 @@ func (s Store) Run(ctx context.Context, t Task, report func(progress string)) (T
 }
 
 // Wait returns a task when it has ended, and deletes it. It calls report at least twice a minute. A task goes on if the wait is given up.
-func (s Store) Wait(ctx context.Context, t Task, report func(progress string)) (_ Task, err error) {
+func (s Store) Wait(ctx context.Context, t Task, report func(progress string)) (Task, error) {
 	var reported, renewal string
-	failures, reportedAt, renewedAt := t.Failures, time.Now(), time.Now()
-	for !t.Ended() {
-		if !poll.Sleep(ctx, time.Second/4) {
-			return t, fmt.Errorf("%w: the %s of volumes continues in the cluster", context.Cause(ctx), t.Kind)
+	failures, nextReport, renewedAt := t.Failures, time.Now().Add(time.Second), time.Now()
+	err := poll.Until(ctx, func(ctx context.Context) (bool, error) {
+		now, err := s.Task(ctx, t.Name)
+		if err != nil {
+			return true, err
 		}
-		if t, err = s.Task(ctx, t.Name); err != nil {
-			return t, err
+		if t = now; t.Ended() {
+			return true, nil
 		}
 		if t.Failures >= failures+patience {
-			return t, fmt.Errorf("%s; the %s is tried again until it succeeds, as `muster volumes list` shows", t.Progress, t.Kind)
+			return true, fmt.Errorf("%s; the %s is tried again until it succeeds, as `muster volumes list` shows", t.Progress, t.Kind)
 		}
-		progress := cmp.Or(t.Progress, "waiting for the controller of volumes")
-		if t.Ended() || progress == reported && time.Since(reportedAt) < 30*time.Second {
-			continue
+		if t.Progress == reported && time.Now().Before(nextReport) {
+			return false, nil
 		}
-		report(progress)
-		reported, reportedAt = progress, time.Now()
+		report(cmp.Or(t.Progress, "waiting for the controller of volumes"))
+		reported, nextReport = t.Progress, time.Now().Add(30*time.Second)
 		lease, _ := kube.Read[kube.Lease](s.Get(ctx), kube.Object(kube.Leases, kube.System, Lease)) // there may be none
 		if lease.Spec.RenewTime != renewal {
 			renewal, renewedAt = lease.Spec.RenewTime, time.Now()
 		} else if time.Since(renewedAt) > absence {
-			return t, s.giveUp(ctx, t)
+			return true, s.giveUp(ctx, t)
 		}
-	}
-	if t.Stage == Failed {
+		return false, nil
+	})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return t, fmt.Errorf("%w: the %s of volumes continues in the cluster", context.Cause(ctx), t.Kind)
+	case err != nil:
+		return t, err
+	case t.Stage == Failed:
 		err = errors.New(t.Problem)
 	}
 	return t, errors.Join(err, s.DeleteTask(ctx, t.Name))

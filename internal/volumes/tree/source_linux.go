@@ -85,6 +85,19 @@ func (s *Source) Scan(ctx context.Context) error {
 	})
 }
 
+// Usage returns the bytes of what is in a directory, on disk. It counts a file once for each of its names.
+func Usage(ctx context.Context, dir string) (bytes int64, err error) {
+	var add func(string, *unix.Stat_t, *os.File) error
+	add = func(_ string, st *unix.Stat_t, below *os.File) error {
+		if bytes += st.Blocks * 512; below == nil {
+			return nil
+		}
+		return eachEntry(ctx, below, add)
+	}
+	err = NewSource(dir).open(func(top *os.File, _ *unix.Stat_t) error { return eachEntry(ctx, top, add) })
+	return bytes, err
+}
+
 var errChanged = errors.New("it has changed")
 
 // Changed reports whether anything was written since Scan, or shortly before.

@@ -68,11 +68,11 @@ func (j *job) size(ctx context.Context) (bytes int64, err error) {
 		return 0, err
 	}
 	for _, item := range j.Items {
-		dir, err := protocol.Examine.Call(ctx, from.Client, item.Object.Spec.Local.Path)
-		if err != nil || !dir.Exists {
-			return 0, cmp.Or(err, fmt.Errorf("%s is missing on %s", item.Object.Spec.Local.Path, from.Node))
+		more, err := protocol.Measure.Call(ctx, from.Client, item.Object.Spec.Local.Path)
+		if err != nil {
+			return 0, err
 		}
-		bytes += dir.Bytes
+		bytes += more
 	}
 	return bytes, nil
 }

@@ -137,13 +137,11 @@ func (l *leader) prepare(ctx context.Context, v volumes.Volume, on peer) (*repos
 }
 
 func (r *repository) create(ctx context.Context, v volumes.Volume, on peer) error {
-	dir, err := protocol.Examine.Call(ctx, on.Client, v.Spec.Local.Path)
+	size, err := protocol.Measure.Call(ctx, on.Client, v.Spec.Local.Path)
 	if err != nil {
 		return err
-	} else if !dir.Exists {
-		return fmt.Errorf("%s is missing on %s", v.Spec.Local.Path, on.Node)
 	}
-	if r.keeper, err = r.l.chooseKeeper(ctx, dir.Bytes, []string{on.Node}); errors.Is(err, errNoKeeper) {
+	if r.keeper, err = r.l.chooseKeeper(ctx, size, []string{on.Node}); errors.Is(err, errNoKeeper) {
 		r.keeper, err = on, nil
 	}
 	if err != nil {

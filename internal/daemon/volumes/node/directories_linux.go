@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +22,7 @@ import (
 	"github.com/muster-project/muster/internal/volumes/tree"
 )
 
-func examine(ctx context.Context, dir string) (d protocol.Directory, err error) {
+func examine(_ context.Context, dir string) (d protocol.Directory, err error) {
 	d.HasParent = exists(filepath.Dir(dir))
 	var st unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_TYPE, &st); errors.Is(err, fs.ErrNotExist) {
@@ -34,16 +33,14 @@ func examine(ctx context.Context, dir string) (d protocol.Directory, err error) 
 		return d, fmt.Errorf("%s is not a directory", dir)
 	}
 	d.Exists, d.IsMountPoint = true, st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || !sameDisk(dir, filepath.Dir(dir))
-	return d, fs.WalkDir(os.DirFS(dir), ".", func(_ string, e fs.DirEntry, err error) error {
-		if err != nil { // the volume is being written, or is damaged
-			return nil
-		}
-		if info, err := e.Info(); err == nil {
-			st, _ := info.Sys().(*syscall.Stat_t)
-			d.Bytes += st.Blocks * 512
-		}
-		return ctx.Err()
-	})
+	return d, nil
+}
+
+func measure(ctx context.Context, dir string) (bytes int64, err error) {
+	if !exists(dir) {
+		return 0, fmt.Errorf("%s is missing", dir)
+	}
+	return tree.Usage(ctx, dir)
 }
 
 func (s *Service) restore(ctx context.Context, r protocol.RestoreRequest) (none protocol.None, err error) {

@@ -87,6 +87,7 @@ func (s *Service) calls() http.Handler {
 	mux := http.NewServeMux()
 	protocol.Describe.Handle(mux, s.describe)
 	protocol.Examine.Handle(mux, examine)
+	protocol.Measure.Handle(mux, measure)
 	protocol.Grant.Handle(mux, s.grant)
 	protocol.Revoke.Handle(mux, s.revoke)
 	protocol.BackUp.Handle(mux, s.backUp)

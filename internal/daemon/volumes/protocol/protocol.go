@@ -20,7 +20,8 @@ type None struct{}
 const (
 	Describe Method[None, Node]               = "describe"
 	Examine  Method[string, Directory]        = "examine"
-	Grant    Method[Access, string]           = "grant" // returns a token, which replaces any other one for the same data
+	Measure  Method[string, int64]            = "measure" // the bytes of a directory on disk
+	Grant    Method[Access, string]           = "grant"   // returns a token, which replaces any other one for the same data
 	Revoke   Method[string, None]             = "revoke"
 	BackUp   Method[BackupRequest, []Created] = "backup"
 	Restore  Method[RestoreRequest, None]     = "restore"
@@ -48,10 +49,7 @@ type Node struct {
 }
 
 // Directory describes a path.
-type Directory struct {
-	Exists, HasParent, IsMountPoint bool
-	Bytes                           int64 // on disk
-}
+type Directory struct{ Exists, HasParent, IsMountPoint bool }
 
 // Access is what a token allows: the REST protocol of restic for a repository, or to write a directory by package tree.
 type Access struct {

@@ -35,11 +35,9 @@ func Describe(t testing.TB, dir string) map[string]string {
 		if _, known := first[st.Ino]; !known {
 			first[st.Ino] = name
 		}
-		value := make([]byte, 1024)
-		n, _ := unix.Lgetxattr(path, "user.a", value) // most have none
-		target, _ := os.Readlink(path)                // most are no links
-		all[name] = fmt.Sprintf("mode %o owner %d:%d time %d same as %q user.a %q target %q",
-			st.Mode, st.Uid, st.Gid, st.Mtim.Nano()/1000, first[st.Ino], value[:max(n, 0)], target)
+		target, _ := os.Readlink(path) // most are no links
+		all[name] = fmt.Sprintf("mode %o owner %d:%d time %d same as %q user.a %q label %q target %q",
+			st.Mode, st.Uid, st.Gid, st.Mtim.Nano()/1000, first[st.Ino], attribute(path, "user.a"), attribute(path, "security.selinux"), target)
 		if st.Mode&unix.S_IFMT != unix.S_IFREG {
 			return nil
 		}
@@ -51,6 +49,12 @@ func Describe(t testing.TB, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return all
+}
+
+func attribute(path, name string) []byte {
+	value := make([]byte, 1024)
+	n, _ := unix.Lgetxattr(path, name, value) // most files have none
+	return value[:max(n, 0)]
 }
 
 func checksum(path string) ([]byte, error) {
