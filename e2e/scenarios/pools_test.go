@@ -26,6 +26,7 @@ import (
 // upgrade and a rotation of CAs, pause after a restore, and shrink to zero.
 //
 //verify:cores 2
+//verify:uses internal/bundle/modules/restic
 func TestPools(t *testing.T) {
 	u := newUser(t, lab.Spec{Name: "e2e-pools", Machines: []lab.Machine{
 		{Name: "cp-1", Roles: []string{"control-plane", "etcd", "worker"}, System: "ubuntu24"},
@@ -208,9 +209,25 @@ func (p pooled) shrink(t *testing.T) {
 	if nodes := p.kubectl(t, "get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[*].spec.nodeName}"); !strings.Contains(nodes, "batch-") {
 		t.Fatalf("no member has a pod of the sample: %s", nodes)
 	}
+	p.addVolume(t, p.await(t, 2)[0])
 	p.underLoad(t, func() {
 		p.muster(t, "scale", "batch", "0")
 		p.await(t, 0)
 	})
+	node, dir, _ := strings.Cut(p.kubectl(t, "get", "pv/data", "-o", "jsonpath={.spec.nodeAffinity..values[0]} {.spec.local.path}"), " ")
+	p.on(t, node, "grep -x kept "+dir+"/file")
 	t.Log(p.muster(t, "status"))
+}
+
+// addVolume creates a claim for a directory of a member, and has `muster apply` install the services for volumes.
+func (p pooled) addVolume(t *testing.T, member string) {
+	p.on(t, p.cloud.machine(member), "mkdir /srv/data && echo kept >/srv/data/file")
+	p.kubectl(t, "create", "-f", p.fileWith(t, `---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: data}, spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], local: {path: /srv/data},
+  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [`+member+`]}]}]}}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {volumeName: data, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`))
+	p.kubectl(t, "wait", "pvc/data", "--for=jsonpath={.status.phase}=Bound")
+	p.muster(t, "bundle", "build", "--only", "restic")
+	t.Log(p.muster(t, "apply"))
 }
