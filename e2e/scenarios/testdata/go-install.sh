@@ -13,7 +13,7 @@ git push -q "$WORK/repository" "$commit:refs/heads/main"
 export GOPRIVATE=github.com/muster-project GOCACHE=$(go env GOCACHE) GOENV=$(go env GOENV)
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://$WORK/repository.insteadOf GIT_CONFIG_VALUE_0=https://github.com/muster-project/muster
 cd "$WORK"
-GOBIN=$WORK go install -trimpath "github.com/muster-project/muster/cmd/muster@$commit"
+GOBIN=$WORK CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -tags grpcnotrace "github.com/muster-project/muster/cmd/muster@$commit"
 
 mkdir path
 ln -s "$(command -v go)" "$(command -v git)" path
