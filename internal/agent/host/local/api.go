@@ -4,6 +4,7 @@ package local
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,8 +13,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,6 +40,7 @@ type API struct {
 // changes, as the kubelet's certificate does when it rotates, the client is replaced.
 type keyedClient struct {
 	cert, ca string
+	files    []fs.FileInfo // as they were before they were read; see settledFiles
 	*http.Client
 }
 
@@ -121,6 +125,13 @@ func message(body []byte) string {
 }
 
 func (a *API) client(as kube.Credentials) (*http.Client, error) {
+	files := a.settledFiles(as)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	c, known := a.clients[as]
+	if files != nil && slices.EqualFunc(files, c.files, unchanged) {
+		return c.Client, nil
+	}
 	cert, err := a.pem(as, as.Cert, "client-certificate-data")
 	if err != nil {
 		return nil, err
@@ -129,22 +140,35 @@ func (a *API) client(as kube.Credentials) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if c, ok := a.clients[as]; ok && c.cert == string(cert) && c.ca == string(ca) {
-		return c.Client, nil
+	if !known || c.cert != string(cert) || c.ca != string(ca) {
+		transport, err := a.transport(as, cert, ca)
+		if err != nil {
+			return nil, err
+		}
+		c = keyedClient{cert: string(cert), ca: string(ca), Client: &http.Client{Transport: transport, Timeout: 30 * time.Second}}
 	}
-	transport, err := a.transport(as, cert, ca)
-	if err != nil {
-		return nil, err
-	}
-	c := keyedClient{string(cert), string(ca), &http.Client{Transport: transport, Timeout: 30 * time.Second}}
 	if a.clients == nil {
 		a.clients = make(map[kube.Credentials]keyedClient)
 	}
+	c.files = files
 	a.clients[as] = c
 	return c.Client, nil
 }
+
+// settledFiles describes the files of the certificate and the CAs, so that not each call has to read them. It returns nil
+// if one is missing, or so new that another change might not alter its time.
+func (a *API) settledFiles(as kube.Credentials) (files []fs.FileInfo) {
+	for _, name := range []string{cmp.Or(as.Kubeconfig, as.Cert), as.CA} {
+		info, err := os.Stat(a.Path(name))
+		if err != nil || time.Since(info.ModTime()) < 2*time.Second {
+			return nil
+		}
+		files = append(files, info)
+	}
+	return files
+}
+
+func unchanged(a, b fs.FileInfo) bool { return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) }
 
 func (a *API) transport(as kube.Credentials, cert, ca []byte) (*http.Transport, error) {
 	key, err := a.pem(as, as.Key, "client-key-data")

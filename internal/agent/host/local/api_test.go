@@ -12,6 +12,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -153,6 +154,23 @@ func TestAPICredentials(t *testing.T) {
 		w.Remove(path)
 		if _, err := (&local.API{Path: w.Host.Path}).Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: "/"}); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("without %s: %v", path, err)
+		}
+	}
+}
+
+// The certificate is replaced by a file with the same old time, as by a restore.
+func TestAPINoticesAnotherFile(t *testing.T) {
+	w := steptest.New(t)
+	as := server(w, whoCalls)
+	api := &local.API{Path: w.Host.Path}
+	yesterday := time.Now().Add(-24 * time.Hour)
+	for _, user := range []string{"anna", "erik"} {
+		certify(w, pki.Admin(user), as.Cert, as.Key)
+		if err := errors.Join(os.Chtimes(w.Host.Path(as.Cert), yesterday, yesterday), os.Chtimes(w.Host.Path(as.CA), yesterday, yesterday)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := api.Call(t.Context(), as, kube.Call{Method: http.MethodGet, Path: "/"}); err != nil || !strings.HasSuffix(string(got), user) {
+			t.Errorf("as %s: %s, %v", user, got, err)
 		}
 	}
 }
