@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { os.Exit(server.Main(m)) }
 // world is a fake host whose API server is real.
 type world struct{ *steptest.World }
 
-func newWorld(t *testing.T) world {
+func newWorld(t testing.TB) world {
 	w := steptest.New(t)
 	w.Host.API = server.API
 	return world{w}

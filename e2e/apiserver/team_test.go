@@ -32,7 +32,7 @@ type team struct {
 	dir string
 }
 
-func newTeam(t *testing.T) team {
+func newTeam(t testing.TB) team {
 	w := newWorld(t)
 	w.Host.Exec = local.Exec{}
 	helm, _ := server.Helm()
@@ -81,7 +81,7 @@ func (m team) steps(keys string) (all step.List) {
 			case manifeststep.ManifestsReady:
 				s.Timeout = 5 * time.Second
 				all = append(all, s)
-			case manifeststep.Manifest, manifeststep.Chart, manifeststep.ManifestsAccepted, manifeststep.PrivilegedNamespace:
+			case manifeststep.Manifest, manifeststep.Manifests, manifeststep.Chart, manifeststep.ManifestsAccepted, manifeststep.PrivilegedNamespace:
 				all = append(all, s)
 			}
 		}
@@ -101,7 +101,8 @@ func (m team) apply(keys string) (changed step.List, err error) {
 		done, err := s.Done(m.T.Context(), m.Host)
 		if err == nil && !done {
 			changed = append(changed, s)
-			err = s.Do(m.T.Context(), m.Host)
+			_, err = step.KeepEdits(m.T.Context(), m.Host, s)
+			err = errors.Join(err, s.Do(m.T.Context(), m.Host))
 		}
 		if err != nil {
 			return changed, err

@@ -37,6 +37,14 @@ func isOnlyFile(s Step, name string) bool {
 // on a secret.
 func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference string) {
 	var state, text strings.Builder
+	if g, is := s.(Group); is {
+		for _, one := range g.Undone(ctx, h) {
+			present, difference := Inspect(ctx, h, one)
+			fmt.Fprintln(&state, one, present)
+			fmt.Fprintf(&text, "applies %s\n%s", one, difference)
+		}
+		return Checksum("%s", state.String()), cut(text.String())
+	}
 	text.WriteString(describeEdits(ctx, h, s))
 	for _, t := range s.Touches() {
 		if t.Kind == TouchPath && !t.Whole {
@@ -63,10 +71,19 @@ func Inspect(ctx context.Context, h *host.Host, s Step) (present, difference str
 			text.WriteString(c.heading() + c.difference())
 		}
 	}
-	if difference = text.String(); len(difference) > maxDifference {
-		difference = difference[:strings.LastIndexByte(difference[:maxDifference], '\n')+1] + "(cut)\n"
+	return Checksum("%s", state.String()), cut(text.String())
+}
+
+func cut(difference string) string {
+	if len(difference) <= maxDifference {
+		return difference
 	}
-	return Checksum("%s", state.String()), difference
+	return difference[:strings.LastIndexByte(difference[:maxDifference], '\n')+1] + "(cut)\n"
+}
+
+// Group is a step that stands for many others.
+type Group interface {
+	Undone(ctx context.Context, h *host.Host) List
 }
 
 // described is a step with lines of its own for its difference.

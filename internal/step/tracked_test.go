@@ -63,6 +63,12 @@ func manifestSamples() []sample {
 			},
 		},
 		{
+			kind: "manifests", silence: silent,
+			make: func(w world) step.Step {
+				return manifeststep.Manifests{Objects: []manifeststep.Manifest{listed(w, "v1", "Service", "web"), listed(w, "apps/v1", "Deployment", "web")}}
+			},
+		},
+		{
 			kind: "manifests-accepted", silence: silent,
 			make: func(w world) step.Step {
 				w.API.Webhook = &kube.StatusError{Code: http.StatusUnprocessableEntity}

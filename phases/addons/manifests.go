@@ -46,6 +46,10 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 	if l.accepted.Unreadable == "" {
 		l.pruned.Claims = l.pruned.Deletes(c.DependentClaims)
 	}
+	if len(l.accepted.Objects) > mostSingleObjects {
+		l.steps = grouped(l.steps)
+	}
+	err = errors.Join(err, manifeststep.CheckRecordSize(l.accepted.Objects))
 	first := c.ControlPlane().Name
 	apply := plan.Task{Host: first, Phase: p.Name(), Part: manifestsPart, Steps: append(l.steps, l.pruned), Needs: []plan.ID{coredns.Works(c)}}
 	if l.accepted.Unreadable != "" { // which does not stop plans that leave these tasks out, such as that of a restore
@@ -79,4 +83,36 @@ func (p Phase) manifests(c phases.Cluster, others []plan.Task) ([]plan.Task, err
 		}
 	}
 	return append(tasks, apply), nil
+}
+
+// mostSingleObjects is how many objects get a step each, with a line of its own in plans and in the history.
+const mostSingleObjects = 200
+
+// grouped joins the objects of a file that follow each other. Those that define kinds stay apart from the others.
+func grouped(steps step.List) (all step.List) {
+	defines := func(m manifeststep.Manifest) bool {
+		return m.Kind == "CustomResourceDefinition" || m.Kind == "APIService"
+	}
+	var run []manifeststep.Manifest
+	end := func() {
+		if len(run) == 1 {
+			all = append(all, run[0])
+		} else if len(run) > 1 {
+			all = append(all, manifeststep.Manifests{Objects: run})
+		}
+		run = nil
+	}
+	for _, s := range steps {
+		m, isObject := s.(manifeststep.Manifest)
+		if !isObject || len(run) > 0 && (m.File != run[0].File || defines(m) != defines(run[0])) {
+			end()
+		}
+		if isObject {
+			run = append(run, m)
+		} else {
+			all = append(all, s)
+		}
+	}
+	end()
+	return all
 }

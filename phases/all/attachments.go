@@ -55,17 +55,23 @@ func writes(name string) func(step.Step) bool {
 // checkManifests does the same for objects. Nodes and namespaces are shared.
 func checkManifests(p plan.Plan) error {
 	own := make(map[string]bool)
-	for _, t := range p.Tasks { // that of the manifests follows those with objects
+	var listed []manifeststep.Manifest
+	for _, t := range p.Tasks {
 		for _, s := range t.Steps {
 			switch s := s.(type) {
 			case step.Object:
 				own[s.Path+"/"+s.Name] = s.Path != kube.Nodes && s.Path != kube.Namespaces
 			case manifeststep.Manifest:
-				kind := kube.In(kube.Group(s.APIVersion)+"/"+strings.ToLower(s.Kind), s.Namespace)
-				if s.File != "" && (own[kind+"s/"+s.Name] || own[kind+"es/"+s.Name]) {
-					return fmt.Errorf("%s has the %s, which muster applies itself: remove it there, or switch off the add-on that has it", s.File, s)
-				}
+				listed = append(listed, s)
+			case manifeststep.Manifests:
+				listed = append(listed, s.Objects...)
 			}
+		}
+	}
+	for _, m := range listed {
+		kind := kube.In(kube.Group(m.APIVersion)+"/"+strings.ToLower(m.Kind), m.Namespace)
+		if m.File != "" && (own[kind+"s/"+m.Name] || own[kind+"es/"+m.Name]) {
+			return fmt.Errorf("%s has the %s, which muster applies itself: remove it there, or switch off the add-on that has it", m.File, m)
 		}
 	}
 	return nil

@@ -136,7 +136,7 @@ func (c Chart) DoReporting(ctx context.Context, h *host.Host, report func(string
 		err = c.labelNamespaces(ctx, h, report)
 	}
 	if err == nil {
-		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntry(t.Releases, c.release()) })
+		err = changeTracked(ctx, h, c.As, func(t *tracked) { t.Releases = withEntries(t.Releases, c.release()) })
 	}
 	if err != nil {
 		return err

@@ -63,11 +63,11 @@ func (m Manifest) Touches() []step.Touch { return nil }
 // object finds the collection of the object.
 func (m Manifest) object(ctx context.Context, h *host.Host) (step.Object, error) {
 	path := kube.Group(m.APIVersion)
-	var served resourceList
-	if err := step.GetObject(ctx, h, m.As, path, &served); err != nil && !kube.IsNotFound(err) {
+	resources, err := served(ctx, h, m.As, path)
+	if err != nil {
 		return step.Object{}, err
 	}
-	r, known := served.of(m.Kind)
+	r, known := resources.of(m.Kind)
 	if !known {
 		return step.Object{}, errUnknownKind
 	}
@@ -118,18 +118,32 @@ func (m Manifest) Done(ctx context.Context, h *host.Host) (bool, error) {
 	return done, err
 }
 
-// Do applies the object. It waits for its kind.
+// Do applies the object.
 func (m Manifest) Do(ctx context.Context, h *host.Host) error {
+	return m.await(ctx, h, func(ctx context.Context, o step.Object) error {
+		if m.File == "" {
+			return o.Do(ctx, h)
+		}
+		c, err := changeOf(ctx, h, o)
+		if err == nil {
+			err = track(ctx, h, c)
+		}
+		if err != nil {
+			return err
+		}
+		return o.Do(ctx, h)
+	})
+}
+
+// await calls do, and tries again while the object's kind or its namespace is missing.
+func (m Manifest) await(ctx context.Context, h *host.Host, do func(context.Context, step.Object) error) error {
 	waiting, cancel := context.WithTimeout(ctx, kindTimeout)
 	defer cancel()
 	var missing error
 	err := poll.Until(waiting, func(ctx context.Context) (bool, error) {
 		o, err := m.object(ctx, h)
-		if err == nil && m.File != "" {
-			err = track(ctx, h, o)
-		}
 		if err == nil {
-			err = o.Do(ctx, h)
+			err = do(ctx, o)
 		}
 		if errors.Is(err, errUnknownKind) || kube.IsNotFound(err) {
 			missing = err

@@ -62,14 +62,38 @@ func (a ManifestsAccepted) refusal(ctx context.Context, h *host.Host) (string, e
 	if a.Unreadable != "" {
 		return a.Unreadable, nil
 	}
-	for _, m := range a.Objects {
-		if err := m.try(ctx, h); isInvalid(err) {
-			return fmt.Sprintf("%s: %s: %v", m.File, m, err), nil
-		} else if _, answered := errors.AsType[*kube.StatusError](err); err != nil && !answered {
-			return "", err
-		}
+	if refused, err := a.objectRefusal(ctx, withDiscovery(h)); refused != "" || err != nil {
+		return refused, err
 	}
 	return a.chartRefusal(ctx, h), nil
+}
+
+// objectRefusal tries the objects of Kubernetes' own kinds. The same run may change the definitions of others.
+func (a ManifestsAccepted) objectRefusal(ctx context.Context, h *host.Host) (string, error) {
+	tried := map[string]bool{}
+	for _, m := range oneOfEachKind(a.Objects) {
+		tried[m.fullKind()] = m.isBuiltIn(ctx, h)
+	}
+	refusals := make([]string, len(a.Objects))
+	err := each(ctx, a.Objects, func(ctx context.Context, i int, m Manifest) error {
+		if !tried[m.fullKind()] {
+			return nil
+		}
+		o, err := m.object(ctx, h)
+		if err == nil {
+			_, err = o.Apply(ctx, h, "&dryRun=All")
+		}
+		if isInvalid(err) {
+			refusals[i] = fmt.Sprintf("%s: %s: %v", m.File, m, err)
+		} else if _, answered := errors.AsType[*kube.StatusError](err); !answered {
+			return err
+		}
+		return nil
+	})
+	if refused := cmp.Or(refusals...); refused != "" {
+		return refused, nil
+	}
+	return "", err
 }
 
 // chartRefusal passes a chart that rejects the cluster, if the run changes its APIs before it installs that chart.
@@ -100,18 +124,18 @@ func (a ManifestsAccepted) chartRefusal(ctx context.Context, h *host.Host) strin
 // notYet matches the errors of Helm for a kind that an earlier step may define, and for a run that was interrupted.
 var notYet = regexp.MustCompile(`ensure CRDs are installed first|another operation .* is in progress`)
 
-// try is a dry run of an object of Kubernetes' own kinds. The same run may change the definitions of others.
-func (m Manifest) try(ctx context.Context, h *host.Host) error {
+// isBuiltIn reports whether the object's kind has to be one of Kubernetes itself.
+func (m Manifest) isBuiltIn(ctx context.Context, h *host.Host) bool {
+	group := path.Dir(m.APIVersion)
+	if group == "." || !strings.Contains(group, ".") {
+		return true
+	}
 	o, err := m.object(ctx, h)
-	if group := path.Dir(m.APIVersion); group != "." && strings.Contains(group, ".") {
-		if builtIn, _ := (step.NoObject{As: m.As, Path: kube.Definitions, Name: path.Base(o.Path) + "." + group}).Done(ctx, h); err != nil || !builtIn {
-			return nil
-		}
+	if err != nil {
+		return false
 	}
-	if err == nil {
-		_, err = o.Apply(ctx, h, "&dryRun=All")
-	}
-	return err
+	undefined, _ := step.NoObject{As: m.As, Path: kube.Definitions, Name: path.Base(o.Path) + "." + group}.Done(ctx, h)
+	return undefined
 }
 
 // isInvalid reports whether the API server has refused an object itself. For an unknown field its code is 500.

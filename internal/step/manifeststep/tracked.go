@@ -3,6 +3,7 @@
 package manifeststep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -28,6 +29,23 @@ type tracked struct {
 	// Jobs has two entries for a version of a Job that deletes itself: its checksum, and path=checksum. Earlier
 	// releases write only the first one, and keep entries that they do not know.
 	Jobs []string
+}
+
+// CheckRecordSize refuses more objects than the record has room for.
+func CheckRecordSize(objects []Manifest) error {
+	const most = 900 << 10 // a ConfigMap has at most 1 MiB, and charts and Jobs have entries too
+	size := 0
+	for i, m := range objects {
+		object := kube.In(kube.Group(m.APIVersion)+"/"+strings.ToLower(m.Kind)+"s", cmp.Or(m.Namespace, "default"))
+		entry := len(object) + len(m.Name) + len("/e\n")
+		if size += entry; awaited.MatchString(object) {
+			size += entry
+		}
+		if size > most {
+			return fmt.Errorf("the manifests have %d objects, and muster can record only %d of them: put some into a chart, or apply them with kubectl", len(objects), i)
+		}
+	}
+	return nil
 }
 
 // addJob records a version of a Job. Only the previous version stays too, as the new one may still be refused.
@@ -83,22 +101,33 @@ func changeTracked(ctx context.Context, h *host.Host, as kube.Credentials, chang
 	return step.Object{As: as, Path: kube.SystemConfigMaps, Name: manifestsRecord, YAML: string(record.JSON())}.Do(ctx, h)
 }
 
-// track records an object that is about to be applied.
-func track(ctx context.Context, h *host.Host, o step.Object) error {
+// change is an object that is about to be applied.
+type change struct {
+	step.Object
+	creates bool
+}
+
+func changeOf(ctx context.Context, h *host.Host, o step.Object) (change, error) {
 	absent, err := isAbsent(ctx, h, o)
-	if err != nil {
-		return err
-	}
-	return changeTracked(ctx, h, o.As, func(t *tracked) {
-		if absent {
-			t.Created = withEntry(t.Created, o.URL(""))
+	return change{o, absent}, err
+}
+
+// track records at least one change.
+func track(ctx context.Context, h *host.Host, changes ...change) error {
+	return changeTracked(ctx, h, changes[0].As, func(t *tracked) {
+		var created, pending []string
+		for _, c := range changes {
+			if c.creates {
+				created = append(created, c.URL(""))
+			}
+			if awaited.MatchString(c.Path) {
+				pending = append(pending, c.URL(""))
+			}
+			if expires(c.Object) {
+				t.addJob(c.URL(""), step.Checksum("%s", c.YAML))
+			}
 		}
-		if awaited.MatchString(o.Path) {
-			t.Pending = withEntry(t.Pending, o.URL(""))
-		}
-		if expires(o) {
-			t.addJob(o.URL(""), step.Checksum("%s", o.YAML))
-		}
+		t.Created, t.Pending = withEntries(t.Created, created...), withEntries(t.Pending, pending...)
 	})
 }
 
@@ -117,11 +146,23 @@ func hasRun(ctx context.Context, h *host.Host, o step.Object) (bool, error) {
 	return slices.Contains(t.Jobs, step.Checksum("%s", o.YAML)) && slices.Contains(t.Created, o.URL("")) && !slices.Contains(t.Pending, o.URL("")), err
 }
 
-func withEntry(list []string, entry string) []string {
-	if slices.Contains(list, entry) {
-		return list
+// withEntries appends those that the list lacks.
+func withEntries(list []string, entries ...string) []string {
+	has := setOf(list)
+	for _, entry := range entries {
+		if !has[entry] {
+			list, has[entry] = append(list, entry), true
+		}
 	}
-	return append(list, entry)
+	return list
+}
+
+func setOf(list []string) map[string]bool {
+	set := make(map[string]bool, len(list))
+	for _, entry := range list {
+		set[entry] = true
+	}
+	return set
 }
 
 // apiVersion matches the version in the path of an object, which is the same object in all versions.
@@ -134,6 +175,7 @@ func among(ctx context.Context, h *host.Host, paths []string, manifests []Manife
 	if len(paths) == 0 {
 		return nil, nil
 	}
+	h = withDiscovery(h)
 	known := make(map[string]bool)
 	for _, m := range manifests {
 		o, err := m.object(ctx, h)
@@ -155,5 +197,6 @@ func kubectlName(object string) string {
 }
 
 func withoutEntries(list []string, entries ...string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return slices.Contains(entries, entry) })
+	unwanted := setOf(entries)
+	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return unwanted[entry] })
 }

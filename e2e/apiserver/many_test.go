@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build apiserver
+
+package apiserver
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/step"
+	"github.com/muster-project/muster/internal/step/manifeststep"
+)
+
+// manyObjects returns a namespace with small objects: of each ten, eight are ConfigMaps, and the others a Secret and a Deployment.
+func manyObjects(namespace string, count int) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "apiVersion: v1\nkind: Namespace\nmetadata: {name: %s}\n", namespace)
+	for i := range count - 1 {
+		object := "apiVersion: v1\nkind: ConfigMap\ndata: {number: 'N'}"
+		switch i % 10 {
+		case 8:
+			object = "apiVersion: v1\nkind: Secret\nstringData: {password: 'word N'}"
+		case 9:
+			object = "apiVersion: apps/v1\nkind: Deployment\nspec: {replicas: 0, paused: true, selector: {matchLabels: {app: aN}}, " +
+				"template: {metadata: {labels: {app: aN}}, spec: {containers: [{name: main, image: app}]}}}"
+		}
+		fmt.Fprintf(&text, "---\n%s\nmetadata: {namespace: %s, name: item-%d}\n", strings.ReplaceAll(object, "N", strconv.Itoa(i)), namespace, i)
+	}
+	return text.String()
+}
+
+// counting counts the writes of the record.
+type counting struct {
+	kube.API
+	writes atomic.Int32
+}
+
+func (c *counting) Call(ctx context.Context, as kube.Credentials, call kube.Call) ([]byte, error) {
+	if call.Method == http.MethodPatch && strings.Contains(call.Path, "/muster-manifests?") {
+		c.writes.Add(1)
+	}
+	return c.API.Call(ctx, as, call)
+}
+
+func TestManyObjectsShareTheirRecord(t *testing.T) {
+	m := newTeam(t)
+	api := &counting{API: m.Host.API}
+	m.Host.API = api
+	const keys = "manifests: [many.yaml]\n"
+	text := manyObjects("many", 250) + `---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: parts.many.example.org}, spec: {group: many.example.org, scope: Cluster,
+  names: {kind: Part, plural: parts}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}
+---
+{apiVersion: many.example.org/v1, kind: Part, metadata: {name: a}}
+---
+{apiVersion: many.example.org/v1, kind: Part, metadata: {name: b}}
+`
+	m.write("many.yaml", text)
+	m.installs(keys)
+	m.has("part/b", "{.kind}", "Part")
+	if writes := api.writes.Load(); writes > 4 {
+		t.Errorf("the record was written %d times", writes)
+	}
+
+	m.write("many.yaml", strings.Replace(text, "{number: '7'}", "{number: seven}", 1))
+	var difference string
+	for _, s := range m.steps(keys) {
+		if _, is := s.(manifeststep.Manifests); is {
+			_, more := step.Inspect(t.Context(), m.Host, s)
+			difference += more
+		}
+	}
+	if strings.Count(difference, "applies ") != 1 || !strings.Contains(difference, "applies ConfigMap many/item-7\n") || !strings.Contains(difference, "+  number: seven") {
+		t.Errorf("the plan shows\n%s", difference)
+	}
+	m.installs(keys)
+	m.has("-n many configmap/item-7", "{.data.number}", "seven")
+
+	m.write("many.yaml", strings.Replace(text, "{number: '7'}", "{number: 7}", 1))
+	m.fails(keys, "many.yaml: ConfigMap many/item-7")
+	m.converge(manifeststep.ManifestsPruned{As: server.As})
+	m.lacks("-n many configmap/item-241")
+}
+
+var storageSize = regexp.MustCompile(`(?m)^apiserver_storage_size_bytes\S* (\S+)$`)
+
+// BenchmarkManifests plans and applies objects beside `kubectl apply --server-side`. Bytes are the growth of etcd's database.
+func BenchmarkManifests(b *testing.B) {
+	for _, count := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(count, " objects"), func(b *testing.B) {
+			m := newTeam(b)
+			stored := func() float64 {
+				size, err := strconv.ParseFloat(storageSize.FindStringSubmatch(m.kubectl("get --raw /metrics"))[1], 64)
+				m.must(err)
+				return size
+			}
+			measure := func(apply func()) (first, unchanged, bytes float64) {
+				before := stored()
+				first = seconds(apply)
+				bytes = stored() - before
+				return first, seconds(apply), bytes
+			}
+			var first, unchanged, bytes []float64
+			for b.Loop() {
+				m.kubectl("delete -n kube-system configmap/muster-manifests --ignore-not-found")
+				name := strings.ToLower(rand.Text()[:8])
+				m.write("ours.yaml", manyObjects("ours-"+name, count))
+				m.write("theirs.yaml", manyObjects("theirs-"+name, count))
+				ourFirst, ourUnchanged, ourBytes := measure(func() {
+					_, err := m.apply("manifests: [ours.yaml]\n")
+					m.must(err)
+				})
+				theirFirst, theirUnchanged, theirBytes := measure(func() { m.kubectl("apply --server-side -f", filepath.Join(m.dir, "theirs.yaml")) })
+				b.Logf("first %.1f s (%.1f), unchanged %.1f s (%.1f), %.1f MB (%.1f)", ourFirst, theirFirst, ourUnchanged, theirUnchanged, ourBytes/1e6, theirBytes/1e6)
+				first, unchanged, bytes = append(first, ourFirst/theirFirst), append(unchanged, ourUnchanged/theirUnchanged), append(bytes, ourBytes/theirBytes)
+			}
+			b.ReportMetric(median(first), "first-ratio")
+			b.ReportMetric(median(unchanged), "unchanged-ratio")
+			b.ReportMetric(median(bytes), "bytes-ratio")
+		})
+	}
+}
