@@ -37,7 +37,7 @@ const (
 )
 
 func answerChains() []chain {
-	jump := [][]expr.Any{join(isAnswer(), verdict(expr.VerdictJump, answersChain))}
+	jump := [][]expr.Any{answersGoTo(answersChain)}
 	return []chain{
 		{name: answersChain, encoded: true},
 		{name: "answers-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityAnswersIn, rules: jump},
@@ -127,9 +127,10 @@ func (r *encoded) attribute() ([]byte, error) {
 
 // fillEncoded replaces the rules of the chains with such expressions, in a
 // separate transaction.
-func fillEncoded() error {
-	chains := ownRules()
-	for _, f := range families() {
+func fillEncoded(used []ipFamily) error {
+	chains := ownRules(used)
+	chains[answersChain] = nil
+	for _, f := range used {
 		for _, t := range transports() {
 			chains[answersChain] = append(chains[answersChain], f.answerRule(t))
 		}

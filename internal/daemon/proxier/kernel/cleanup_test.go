@@ -116,11 +116,56 @@ func TestCleanUpLeavesTheHostAsItWas(t *testing.T) {
 	}
 }
 
+// prepareAllRules writes the table as if each set were used. It needs no IPVS.
+func prepareAllRules(t *testing.T) {
+	t.Helper()
+	all := usedSets{}
+	for _, s := range proxier.Sets() {
+		all[setName(s, true)], all[setName(s, false)] = true, true
+	}
+	must(t, prepareSets())
+	must(t, writeRules(newRules(Options{}), all))
+}
+
+// A rule arrives with the first element of its set, and a new process keeps only those that are still needed.
+func TestRulesFollowTheirSets(t *testing.T) {
+	must(t, deleteTable())
+	t.Cleanup(func() { must(t, deleteTable()) })
+	wants := func(when string, rules bool) {
+		t.Helper()
+		out, err := exec.Command("nft", "list", "table", "inet", TableName).Output()
+		must(t, err)
+		table := string(out)
+		if strings.Contains(table, "chain ranges-in") != rules || strings.Contains(table, "@restricted-v4") != rules || strings.Contains(table, "@restricted-v6") {
+			t.Errorf("%s, the table is\n%s", when, table)
+		}
+	}
+	start := func() *Kernel {
+		k := &Kernel{rules: newRules(Options{})}
+		must(t, k.prepareTable())
+		return k
+	}
+	element := proxier.FrontendElement(proxier.SetRestricted, proxier.Frontend{Addr: netip.MustParseAddrPort("203.0.113.7:443"), Proto: proxier.TCP})
+	add := []proxier.SetChange{{Element: element}}
+	k := start()
+	wants("at first", false)
+	must(t, k.addRules(proxier.Plan{After: add}))
+	wants("before the first element", true)
+	must(t, applySets(add))
+	k = start()
+	wants("after a restart", true)
+	must(t, applySets([]proxier.SetChange{{Element: element, Del: true}}))
+	must(t, k.prepareTable())
+	wants("without the element", true)
+	start()
+	wants("after a restart without the element", false)
+}
+
 // The rules as nft prints them: what a person sees, and what another program
 // that saves and loads the ruleset has to understand.
 func TestRulesAsNFTPrintsThem(t *testing.T) {
 	must(t, deleteTable())
-	must(t, prepareTable(newRules(Options{}))) // needs no IPVS
+	prepareAllRules(t)
 	t.Cleanup(func() { must(t, deleteTable()) })
 	out, err := exec.Command("nft", "list", "table", "inet", TableName).Output()
 	must(t, err)

@@ -4,8 +4,9 @@
 // programs.
 //
 //   - IPVS by generic netlink, many messages in one send (ipvs*.go, genl.go).
-//   - One nftables table, `inet muster`, whose sets change and whose rules do
-//     not (rules.go, answers.go, sets.go).
+//   - One nftables table, `inet muster`, in which Services are elements of sets
+//     (rules.go, answers.go, sets.go). A rule is installed when its set is
+//     first used (needed.go).
 //   - One local route per service prefix, marked with a routing protocol
 //     number of its own (routes.go).
 //   - A few sysctls, with their previous values kept in a file (sysctl.go).
@@ -22,7 +23,7 @@
 // of containers on every local address, finds Services translated to
 // themselves.
 //
-// At priority -10 muster's table refuses packets to incomplete frontends; at 98
+// At priority 97 muster's table refuses packets to incomplete frontends; at 98
 // IPVS rewrites the destination and sends the packet on through OUTPUT and
 // POSTROUTING, where the source is rewritten if the reply would otherwise take
 // another way. Connections from the host itself pass the same rules in OUTPUT at

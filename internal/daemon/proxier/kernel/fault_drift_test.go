@@ -38,7 +38,7 @@ func sh(command string) func() error {
 	}
 }
 
-func harms() []harm {
+func harms(chains []chain) []harm {
 	list := []harm{
 		{"nft flush ruleset", sh("nft flush ruleset")},
 		{"ipvsadm -C", sh("ipvsadm -C")},
@@ -49,7 +49,7 @@ func harms() []harm {
 		{"the route of captured packets deleted", func() error { return netlink.RouteDel(captureRoute(netip.MustParseAddr(external))) }},
 		{"every element deleted", sh("nft " + strings.Join(flushes(), ";"))},
 	}
-	for _, ch := range newRules(Options{}).chains() {
+	for _, ch := range chains {
 		list = append(list, harm{"rules of " + ch.name + " deleted", sh("nft flush chain inet " + TableName + " " + ch.name)})
 	}
 	return append(list, harm{"everything at once", func() error {
@@ -125,7 +125,9 @@ func TestDriftHeals(t *testing.T) {
 	c := newRough(t)
 	c.service(balanced, podA, podB)
 	before := c.settled()
-	for _, h := range harms() {
+	state, err := c.reader.Read(t.Context())
+	must(t, err)
+	for _, h := range harms(usedBy(state.Elements).needed(newRules(Options{}).chains())) {
 		must(t, h.do())
 		c.heals(h.name, before)
 		c.answersFromAll(h.name, "a", "b")

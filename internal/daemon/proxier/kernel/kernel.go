@@ -19,6 +19,7 @@ type Kernel struct {
 	ipvs    *ipvs
 	sysctls sysctls
 	rules   rules
+	used    usedSets // nil until the first call of Prepare
 }
 
 // Options are the settings of a [Kernel].
@@ -56,10 +57,37 @@ func (k *Kernel) Prepare(ctx context.Context) error {
 	if err := errors.Join(prepareRule(), k.sysctls.set(k.sysctls.needed())); err != nil {
 		return err
 	}
-	if err := prepareTable(k.rules); err != nil {
+	if err := k.prepareTable(); err != nil {
 		return err
 	}
 	return prepareCapture()
+}
+
+func (k *Kernel) prepareTable() error {
+	if err := prepareSets(); err != nil {
+		return err
+	}
+	if k.used == nil {
+		elements, err := readSets()
+		if err != nil {
+			return err
+		}
+		k.used = usedBy(elements)
+	}
+	return writeRules(k.rules, k.used)
+}
+
+// addRules installs the rules of the sets to which a plan adds their first elements.
+func (k *Kernel) addRules(p proxier.Plan) error {
+	used := k.used.with(p.Before).with(p.After)
+	if k.used == nil || len(used) == len(k.used) { // without Prepare, the rules are those of another Kernel
+		return nil
+	}
+	if err := writeRules(k.rules, used); err != nil {
+		return err
+	}
+	k.used = used
+	return nil
 }
 
 // Read implements [proxier.Kernel].
@@ -93,6 +121,9 @@ func (k *Kernel) Read(ctx context.Context) (proxier.State, error) {
 // Apply implements [proxier.Kernel].
 func (k *Kernel) Apply(ctx context.Context, p proxier.Plan) error {
 	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := k.addRules(p); err != nil {
 		return err
 	}
 	// Only After contains new external addresses, and only Before contains old
@@ -194,7 +225,7 @@ func cleanServers(ctx context.Context, stateDir string) error {
 		if routes, err := readRoutes(); err != nil || len(routes) == 0 {
 			return err
 		}
-		if err := prepareTable(newRules(Options{})); err != nil {
+		if err := prepareSets(); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ type memory struct {
 }
 
 func newMachine(t *testing.T, r rules, s proxier.State) *machine {
-	m := &machine{t: t, chains: r.chains(), sets: map[string]*memory{}}
+	m := &machine{t: t, chains: usedBy(s.Elements).needed(r.chains()), sets: map[string]*memory{}}
 	for _, set := range proxier.Sets() {
 		for _, v4 := range []bool{true, false} {
 			m.sets[setName(set, v4)] = &memory{keySize: int(kernelSet(set, v4).KeyType.Bytes), prefixes: set.HoldsPrefixes(), exact: map[string]nftables.SetElement{}}
@@ -83,7 +83,7 @@ const (
 func (m *machine) hook(at *nftables.ChainHook) fate {
 	var here []chain
 	for _, c := range m.chains {
-		behindIPVS := at == nftables.ChainHookInput && c.priority > priorityHideIn
+		behindIPVS := at == nftables.ChainHookInput && c.priority > priorityInput
 		if c.hook != nil && *c.hook == *at && !behindIPVS {
 			here = append(here, c)
 		}

@@ -30,19 +30,13 @@ func dialNFT(options ...nftables.ConnOption) (*nftables.Conn, error) {
 	}))...)
 }
 
-// prepareTable writes the table with its sets and rules. In one transaction,
-// rules are replaced and sets keep their elements. Some chains are filled in a
-// second one.
-func prepareTable(r rules) error {
+// prepareSets creates the table and its sets. Those that exist keep their elements.
+func prepareSets() error {
 	c, err := dialNFT()
 	if err != nil {
 		return err
 	}
-	strange, err := unknownChains(c, r)
-	if err != nil {
-		return err
-	}
-	t := c.AddTable(table())
+	c.AddTable(table())
 	for _, s := range proxier.Sets() {
 		for _, v4 := range []bool{true, false} {
 			if err := c.AddSet(kernelSet(s, v4), nil); err != nil {
@@ -50,51 +44,62 @@ func prepareTable(r rules) error {
 			}
 		}
 	}
-	policy := nftables.ChainPolicyAccept
-	all := r.chains()
-	for _, ch := range all {
-		out := &nftables.Chain{Name: ch.name, Table: t, Type: ch.kind}
-		if ch.hook != nil {
-			out.Hooknum, out.Priority, out.Policy = ch.hook, &ch.priority, &policy
-		}
-		c.AddChain(out)
-		if !ch.encoded {
-			c.FlushChain(out)
-		}
-	}
-	for _, ch := range strange {
-		c.FlushChain(ch)
-	}
-	for _, ch := range all {
-		for _, rule := range ch.rules {
-			c.AddRule(&nftables.Rule{Table: t, Chain: &nftables.Chain{Name: ch.name, Table: t}, Exprs: rule})
-		}
-	}
-	for _, ch := range strange {
-		c.DelChain(ch)
-	}
-	if err := wrap("write nftables table inet "+TableName, c.Flush()); err != nil {
-		return err
-	}
-	return fillEncoded()
+	return wrap("write nftables table inet "+TableName, c.Flush())
 }
 
-// unknownChains returns the chains of the table that this version does not have:
-// they are from another version, or were added by hand.
-func unknownChains(c *nftables.Conn, r rules) ([]*nftables.Chain, error) {
+// writeRules replaces the rules by those that some sets need, in one transaction.
+// Some chains are filled in a second one.
+func writeRules(r rules, used usedSets) error {
+	c, err := dialNFT()
+	if err != nil {
+		return err
+	}
+	needed := used.needed(r.chains())
+	others, err := otherChains(c, needed)
+	if err != nil {
+		return err
+	}
+	for _, ch := range needed {
+		added := c.AddChain(ch.definition())
+		if !ch.encoded {
+			c.FlushChain(added)
+		}
+	}
+	for _, ch := range others {
+		c.FlushChain(ch)
+	}
+	for _, ch := range needed {
+		for _, rule := range ch.rules {
+			c.AddRule(&nftables.Rule{Table: table(), Chain: ch.definition(), Exprs: rule})
+		}
+	}
+	for _, ch := range others {
+		c.DelChain(ch)
+	}
+	if err := wrap("write the rules of nftables table inet "+TableName, c.Flush()); err != nil {
+		return err
+	}
+	return fillEncoded(used.families())
+}
+
+func (ch chain) definition() *nftables.Chain {
+	d := &nftables.Chain{Name: ch.name, Table: table(), Type: ch.kind}
+	if ch.hook != nil {
+		d.Hooknum, d.Priority, d.Policy = ch.hook, &ch.priority, new(nftables.ChainPolicyAccept)
+	}
+	return d
+}
+
+// otherChains returns the chains of the table that are not needed, are from another
+// version, or were added by hand.
+func otherChains(c *nftables.Conn, needed []chain) ([]*nftables.Chain, error) {
 	all, err := c.ListChainsOfTableFamily(nftables.TableFamilyINet)
 	if err != nil {
 		return nil, fmt.Errorf("list nftables chains: %w", err)
 	}
-	ours := r.chains()
-	var strange []*nftables.Chain
-	for _, ch := range all {
-		known := slices.ContainsFunc(ours, func(o chain) bool { return o.name == ch.Name })
-		if ch.Table.Name == TableName && !known {
-			strange = append(strange, ch)
-		}
-	}
-	return strange, nil
+	return slices.DeleteFunc(all, func(ch *nftables.Chain) bool {
+		return ch.Table.Name != TableName || slices.ContainsFunc(needed, func(n chain) bool { return n.name == ch.Name })
+	}), nil
 }
 
 // hasTable reports whether muster's table exists.

@@ -28,23 +28,17 @@ const (
 	hideChain = "hide"
 	showChain = "show"
 
-	priorityHideIn  = 97   // IPVS is at 98 and 99
-	priorityShowIn  = 101  // NAT is at 100
-	priorityHideOut = -101 // NAT is at -100, IPVS at -99 and -98
-	priorityShowOut = -97
+	priorityShowIn  = 101 // IPVS is at 98 and 99, NAT at 100
+	priorityShowOut = -97 // IPVS is at -99 and -98
 )
 
 func ownChains() []chain {
-	base := func(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, to string) chain {
-		return chain{name: name, kind: nftables.ChainTypeFilter, hook: hook, priority: priority,
-			rules: [][]expr.Any{join(isAnswer(), verdict(expr.VerdictJump, to))}}
-	}
+	show := [][]expr.Any{answersGoTo(showChain)}
 	return []chain{
-		{name: hideChain, encoded: true}, {name: showChain, encoded: true},
-		base("hide-in", nftables.ChainHookInput, priorityHideIn, hideChain),
-		base("show-in", nftables.ChainHookInput, priorityShowIn, showChain),
-		base("hide-out", nftables.ChainHookOutput, priorityHideOut, hideChain),
-		base("show-out", nftables.ChainHookOutput, priorityShowOut, showChain),
+		{name: hideChain, encoded: true},
+		{name: showChain, encoded: true},
+		{name: "show-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityShowIn, rules: show},
+		{name: "show-out", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityShowOut, rules: show},
 	}
 }
 
@@ -90,10 +84,10 @@ func (r *encoded) original(f ipFamily, v4, v6, port uint32) {
 }
 
 // ownRules returns the rules of both chains.
-func ownRules() map[string][]*encoded {
-	rules := map[string][]*encoded{}
+func ownRules(used []ipFamily) map[string][]*encoded {
+	rules := map[string][]*encoded{hideChain: nil}
 	for _, t := range append(transports(), transport{number: unix.IPPROTO_UDP, unchecked: true}) {
-		for _, f := range families() {
+		for _, f := range used {
 			rules[hideChain] = append(rules[hideChain], f.hideRule(t))
 		}
 		rules[showChain] = append(rules[showChain], showRule(t))

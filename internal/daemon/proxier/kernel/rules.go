@@ -48,16 +48,16 @@ type chain struct {
 // NAT of destinations at -100. IPVS takes connections from outside at 99 in
 // INPUT, and the host's own at -98 in OUTPUT; a reject must come before both. The
 // kernel does not change the hook, type or priority of an existing chain: if one
-// changes here, the chain needs another name.
+// changes here, the chain needs another name. Each packet pays for each chain of
+// its hooks, so rules share a chain where their order allows it.
 const (
-	priorityRanges    = -160
-	priorityMark      = -149 // at -150 other programs such as wg-quick set the whole mark
-	priorityNAT       = -101 // the first chain with a translation decides
-	priorityCapture   = -99
-	priorityInput     = -10
-	priorityUncapture = 50
-	priorityStray     = 102 // after IPVS, and after the chains that restore ports of replies (own.go)
-	prioritySource    = 100 // NF_IP_PRI_NAT_SRC
+	priorityRanges  = -160
+	priorityMark    = -149 // at -150 other programs such as wg-quick set the whole mark
+	priorityNAT     = -101 // the first chain with a translation decides
+	priorityCapture = -99
+	priorityInput   = 97  // after firewalls, which may accept packets by markCapture
+	priorityStray   = 102 // after IPVS, and after the chains that restore ports of replies (own.go)
+	prioritySource  = 100 // NF_IP_PRI_NAT_SRC
 )
 
 // rules creates the table's chains for one configuration.
@@ -85,9 +85,10 @@ func newRules(o Options) rules {
 //	chain mark-new    { TUPLE @refused goto turn-away
 //	                    daddr @external TUPLE != @frontends fib daddr . iif oif exists goto turn-away
 //	                    TUPLE @masquerade meta mark set mark | 0x4000
-//	                    daddr @service-cidrs not POD meta mark set mark | 0x4000 }
+//	                    not POD daddr @service-cidrs meta mark set mark | 0x4000 }
 //	chain mark-in     { ct state new jump mark-new }
 //	chain mark-own    { mark & 0x1000 meta mark set mark & ~0x1000
+//	                    ct direction reply jump hide
 //	                    ct state new TUPLE @masquerade meta mark set mark | 0x4000 }
 //	chain capture     { TUPLE @capture meta mark set mark | 0x1000 }
 //	chain capture-out { ct state new jump refuse
@@ -105,8 +106,9 @@ func newRules(o Options) rules {
 //	                    TUPLE @drop drop }
 //	chain turn-away   { meta l4proto tcp reject with tcp reset
 //	                    reject with icmpx port-unreachable }
-//	chain input       { ct state new jump refuse }
-//	chain uncapture   { mark & 0x1000 meta mark set mark & ~0x1000 }
+//	chain before-ipvs { ct state new jump refuse
+//	                    mark & 0x1000 meta mark set mark & ~0x1000
+//	                    ct direction reply jump hide }
 //	chain stray       { l4proto tcp ct direction original TUPLE @owned TUPLE @capture reject with tcp reset }
 //	chain postrouting { saddr . daddr @hairpin masquerade
 //	                    mark & 0x4000 meta mark set mark ^ 0x4000 masquerade }
@@ -143,33 +145,6 @@ func newRules(o Options) rules {
 // not the route (__ip_vs_get_out_rt, Linux 6.12), which must be a local one.
 func (r rules) chains() []chain {
 	return append([]chain{
-		{name: "ranges", rules: both(outOfRange)},
-		{name: "ranges-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityRanges, rules: newGoTo("ranges")},
-		{name: "ranges-out", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityRanges, rules: newGoTo("ranges")},
-		{name: "mark-new", rules: slices.Concat(
-			both(func(f ipFamily) []expr.Any {
-				return join(f.is(), f.tuple(), f.in(proxier.SetRefused), verdict(expr.VerdictGoto, "turn-away"))
-			}),
-			both(goingBack),
-			both(r.fromAnywhere),
-			both(r.fromOutside))},
-		// Every packet that the host receives passes this chain.
-		{name: "mark-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityMark, rules: newGoTo("mark-new")},
-		{name: "mark-own", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityMark, rules: append(
-			[][]expr.Any{uncapture()},
-			both(func(f ipFamily) []expr.Any { return join(isNew(), r.fromAnywhere(f)) })...)},
-		{name: captureChain, kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityCapture, rules: both(captured)},
-		// In a chain of this type, a changed mark causes a new routing decision.
-		{name: captureOutChain, kind: nftables.ChainTypeRoute, hook: nftables.ChainHookOutput, priority: priorityCapture,
-			rules: slices.Concat(newGoTo("refuse"), both(r.fromHere), both(captured))},
-		{name: "nat-in", kind: nftables.ChainTypeNAT, hook: nftables.ChainHookPrerouting, priority: priorityNAT, rules: append(
-			both(func(f ipFamily) []expr.Any {
-				return join(r.inside(f, true), f.is(), f.tuple(), f.to(proxier.SetSplit), f.dnat())
-			}), keep()...)},
-		{name: "nat-out", kind: nftables.ChainTypeNAT, hook: nftables.ChainHookOutput, priority: priorityNAT, rules: append(
-			both(func(f ipFamily) []expr.Any {
-				return join(f.is(), f.tuple(), f.to(proxier.SetSplit), f.dnat())
-			}), keep()...)},
 		{name: "refuse", rules: slices.Concat(
 			both(func(f ipFamily) []expr.Any {
 				return join(f.is(), f.tuple(), f.in(proxier.SetRefused), verdict(expr.VerdictGoto, "turn-away"))
@@ -185,9 +160,35 @@ func (r rules) chains() []chain {
 				return join(f.is(), f.tuple(), f.in(proxier.SetDrop), verdict(expr.VerdictDrop, ""))
 			}))},
 		{name: "turn-away", rules: [][]expr.Any{join(isProtocol(unix.IPPROTO_TCP), reset()), unreachable()}},
-		{name: "input", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityInput, rules: newGoTo("refuse")},
-		{name: "uncapture", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityUncapture,
-			rules: [][]expr.Any{uncapture()}},
+		{name: "ranges", rules: both(outOfRange)},
+		{name: "ranges-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityRanges, rules: newGoTo("ranges")},
+		{name: "ranges-out", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityRanges, rules: newGoTo("ranges")},
+		{name: "mark-new", rules: slices.Concat(
+			both(func(f ipFamily) []expr.Any {
+				return join(f.is(), f.tuple(), f.in(proxier.SetRefused), verdict(expr.VerdictGoto, "turn-away"))
+			}),
+			both(goingBack),
+			both(r.fromAnywhere),
+			both(r.fromOutside))},
+		// Every packet that the host receives passes this chain.
+		{name: "mark-in", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityMark, rules: newGoTo("mark-new")},
+		{name: "mark-own", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookOutput, priority: priorityMark, rules: append(
+			[][]expr.Any{uncapture(), answersGoTo(hideChain)},
+			both(func(f ipFamily) []expr.Any { return join(isNew(), r.fromAnywhere(f)) })...)},
+		captureIn(),
+		// In a chain of this type, a changed mark causes a new routing decision.
+		{name: captureOutChain, kind: nftables.ChainTypeRoute, hook: nftables.ChainHookOutput, priority: priorityCapture,
+			rules: slices.Concat(newGoTo("refuse"), both(r.fromHere), both(captured))},
+		{name: "nat-in", kind: nftables.ChainTypeNAT, hook: nftables.ChainHookPrerouting, priority: priorityNAT, rules: append(
+			both(func(f ipFamily) []expr.Any {
+				return join(r.inside(f, true), f.is(), f.tuple(), f.to(proxier.SetSplit), f.dnat())
+			}), keep()...)},
+		{name: "nat-out", kind: nftables.ChainTypeNAT, hook: nftables.ChainHookOutput, priority: priorityNAT, rules: append(
+			both(func(f ipFamily) []expr.Any {
+				return join(f.is(), f.tuple(), f.to(proxier.SetSplit), f.dnat())
+			}), keep()...)},
+		{name: "before-ipvs", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityInput,
+			rules: append(newGoTo("refuse"), uncapture(), answersGoTo(hideChain))},
 		{name: "stray", kind: nftables.ChainTypeFilter, hook: nftables.ChainHookInput, priority: priorityStray, rules: both(stray)},
 		{name: "postrouting", kind: nftables.ChainTypeNAT, hook: nftables.ChainHookPostrouting, priority: prioritySource, rules: append(
 			both(func(f ipFamily) []expr.Any {
@@ -195,6 +196,10 @@ func (r rules) chains() []chain {
 			}),
 			join(hasMark(r.masquerade), setMark(^uint32(0), r.masquerade), masquerade()))},
 	}, append(ownChains(), answerChains()...)...)
+}
+
+func captureIn() chain {
+	return chain{name: captureChain, kind: nftables.ChainTypeFilter, hook: nftables.ChainHookPrerouting, priority: priorityCapture, rules: both(captured)}
 }
 
 // keep translates Services to themselves.
@@ -219,6 +224,9 @@ func goingBack(f ipFamily) []expr.Any {
 func newGoTo(chain string) [][]expr.Any {
 	return [][]expr.Any{join(isNew(), verdict(expr.VerdictJump, chain))}
 }
+
+// answersGoTo jumps to a chain with each reply.
+func answersGoTo(chain string) []expr.Any { return join(isAnswer(), verdict(expr.VerdictJump, chain)) }
 
 func outOfRange(f ipFamily) []expr.Any {
 	return join(f.is(), f.tuple(), f.in(proxier.SetRestricted), f.clientTuple(), f.notIn(proxier.SetAllowed), verdict(expr.VerdictDrop, ""))
@@ -254,14 +262,14 @@ func (r rules) fromHere(f ipFamily) []expr.Any {
 // fromOutside masquerades clients of ClusterIPs to which the replies of pods
 // might take another route.
 func (r rules) fromOutside(f ipFamily) []expr.Any {
-	if r.masqueradeAll {
-		return join(f.is(), f.destination(), f.in(proxier.SetServiceCIDRs), addMark(r.masquerade))
+	toService := join(f.destination(), f.in(proxier.SetServiceCIDRs), addMark(r.masquerade))
+	switch {
+	case r.masqueradeAll:
+		return join(f.is(), toService)
+	case r.local.ByInterface():
+		return join(r.inside(f, false), f.is(), toService)
 	}
-	toService := join(f.is(), f.destination(), f.in(proxier.SetServiceCIDRs))
-	if r.local.ByInterface() {
-		return join(toService, r.inside(f, false), addMark(r.masquerade))
-	}
-	return join(toService, f.source(), f.notIn(proxier.SetPodCIDRs), addMark(r.masquerade))
+	return join(f.is(), f.source(), f.notIn(proxier.SetPodCIDRs), toService)
 }
 
 // inside matches packets from pods, or with is false all others.

@@ -52,6 +52,10 @@ func ignoreNew() error {
 	if err != nil {
 		return err
 	}
+	c.AddChain(captureIn().definition()) // which only external addresses have needed
+	if err := wrap("add nftables chain "+captureChain, c.Flush()); err != nil {
+		return err
+	}
 	chains, err := c.ListChainsOfTableFamily(nftables.TableFamilyINet)
 	if err != nil {
 		return fmt.Errorf("list nftables chains: %w", err)

@@ -25,7 +25,7 @@ func TestYield(t *testing.T) {
 	}
 	must(t, deleteTable())
 	must(t, Yield()) // without a table there is nothing to do
-	must(t, prepareTable(newRules(Options{})))
+	prepareAllRules(t)
 	must(t, prepareRule())
 	t.Cleanup(func() { must(t, deleteTable()); must(t, deleteCapture()) })
 	before := run("nft", "list", "table", "inet", TableName)
@@ -51,7 +51,7 @@ func TestYield(t *testing.T) {
 			t.Errorf("chain %s sees new connections: %s", name, first)
 		}
 	}
-	must(t, prepareTable(newRules(Options{})))
+	prepareAllRules(t)
 	must(t, prepareCapture())
 	if after := run("nft", "list", "table", "inet", TableName); after != before {
 		t.Errorf("when muster-proxier runs again: got\n%s\nwant\n%s", after, before)
