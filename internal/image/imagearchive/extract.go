@@ -75,7 +75,7 @@ func (a *Archive) keep(content io.Reader, scan func(io.Reader) (digest string, e
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), a.extracted(digest))
+	return atomicfile.Rename(f.Name(), a.extracted(digest))
 }
 
 // withoutUnsaved returns an image or an index that is complete as it is, with its digest.

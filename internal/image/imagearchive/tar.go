@@ -40,8 +40,11 @@ func each(ctx context.Context, file string, do func(name string, h *tar.Header, 
 	}
 	defer plain.Close()
 	in := tar.NewReader(plain)
-	for {
+	for first := true; ; first = false {
 		h, err := in.Next()
+		if first && errors.Is(err, io.ErrUnexpectedEOF) { // a short file of another kind, rather than a truncated archive
+			err = tar.ErrHeader
+		}
 		if errors.Is(err, io.EOF) {
 			_, err = io.Copy(io.Discard, plain) // gzip has its checksum at the end
 			return err
