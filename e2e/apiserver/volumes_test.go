@@ -114,6 +114,29 @@ func TestBackupsOutliveTheNodeAndTheKeeper(t *testing.T) {
 	}
 }
 
+func TestTheLossOfTheNodeDoesNotUndoARestore(t *testing.T) {
+	s := newSite(t, "undo")
+	dir := s.addVolume()
+	want := s.fill(dir)
+	s.start()
+	good := s.backUp().Backups[0]
+	time.Sleep(time.Second) // the times of backups have whole seconds
+	s.must(os.WriteFile(dir+"/below/table", []byte("a mistake"), 0o600))
+	bad := s.backUp().Backups[0]
+	restore := s.restoreTask()
+	restore.Items[0].Choice.At = good.Time
+	s.must(s.run(restore))
+	s.must(poll.Within(t.Context(), time.Minute, func(string) {}, func(context.Context) (string, error) {
+		if r := s.volume().Record; r.Backups[0] == bad || r.Outdated {
+			return "a backup of the restored data", nil
+		}
+		return "", nil
+	}))
+	s.must(os.RemoveAll(dir))
+	s.must(s.run(volumes.RestoreOf([]volumes.Volume{s.volume()})))
+	s.has(want)
+}
+
 func TestDamageIsFoundAndStaysOutOfTheCopy(t *testing.T) {
 	s := newSite(t, "damage")
 	s.controller.Backups.Copies = []backup.Target{{Name: "copy-1", Directory: s.path("destination"), SameDisk: true}}

@@ -30,6 +30,8 @@ type Record struct {
 	Orphaned time.Time `json:"orphaned,omitzero"`
 	// Final reports whether the last backup was created after the deletion of the claim.
 	Final bool `json:"final,omitempty"`
+	// Outdated is set from a restore of other data than the newest backup until the next backup. The loss of the node would undo that restore.
+	Outdated bool `json:"outdated,omitempty"`
 	// Hooked are the pods whose post hooks have to run.
 	Hooked []string `json:"hooked,omitempty"`
 }

@@ -54,6 +54,7 @@ func (l *leader) backUp(ctx context.Context, group []volumes.Volume, manual bool
 	for _, v := range group {
 		_, err := l.store.UpdateRecord(ctx, v.Record, func(r *volumes.Record) {
 			r.Attempted, r.Problem, r.Final = time.Now().UTC(), oneLine(failed), v.Released()
+			r.Outdated = r.Outdated && failed != nil
 		})
 		errs = append(errs, err)
 	}
@@ -125,7 +126,7 @@ func (l *leader) backUpAll(ctx context.Context, report func(string)) error {
 	errs := make([]error, len(groups))
 	var all sync.WaitGroup
 	var done atomic.Int32
-	progress := func(n int32) { report(fmt.Sprintf("backups of volumes: %d of %d are complete", n, len(groups))) }
+	progress := func(n int32) { report(fmt.Sprintf("backing up volumes: %d of %d done", n, len(groups))) }
 	progress(0)
 	for i, group := range groups {
 		all.Go(func() {

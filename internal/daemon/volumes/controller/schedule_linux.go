@@ -31,7 +31,7 @@ func (l *leader) due(v volumes.Volume) bool {
 	switch {
 	case !v.Protected() || r.Problem != "" && !elapsed(r.Attempted, retryAfter):
 		return false
-	case len(r.Backups) == 0:
+	case len(r.Backups) == 0 || r.Outdated:
 		return true
 	case v.Released():
 		return r.Problem != "" || !r.Final

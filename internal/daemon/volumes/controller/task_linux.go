@@ -196,8 +196,24 @@ func (j *job) switchOver(ctx context.Context) error {
 				return err
 			}
 		}
+		if err := j.requestBackup(ctx, item); err != nil {
+			return err
+		}
 	}
 	return j.end(ctx, nil)
+}
+
+// requestBackup makes a backup due if a restore has given a volume other data than its newest backup has.
+func (j *job) requestBackup(ctx context.Context, item volumes.Item) error {
+	if j.Kind != volumes.Restore {
+		return nil
+	}
+	own := volumes.Record{Catalog: volumes.Catalog{Claim: item.Object.Claim(), Volume: item.Object.Metadata.Name}}
+	_, err := j.l.store.UpdateRecord(ctx, own, func(r *volumes.Record) {
+		newest, _ := r.Newest(volumes.Choice{})
+		r.Outdated = item.From != r.Origin() || !newest.Time.Equal(item.Restored)
+	})
+	return err
 }
 
 // kept returns a PersistentVolume for the old data. It names a claim that does not exist, and so is kept as a deleted volume is.
