@@ -34,6 +34,7 @@ type namespaceRestore struct {
 	kept     []string                    // PersistentVolumes that are bound again
 	fills    map[string]volumes.Item     // by the String of their claims
 	lines    []string                    // about the volumes, for the question
+	passed   []string                    // about the claims that were created again, and keep their new volumes
 }
 
 // RestoreNamespace creates the objects of a backup's namespace that the cluster lacks, and restores their local volumes, after a question.
@@ -58,7 +59,13 @@ func (c *Cluster) RestoreNamespace(ctx context.Context, a *backup.Archive, name,
 	if err := n.create(ctx); err != nil {
 		return r, fmt.Errorf("restore namespace %s: %w\ncorrect that, and run the same command again to create what is still missing", n.as, err)
 	}
+	if len(n.passed) > 0 {
+		return r, fmt.Errorf("namespace %s has its objects, but not all of its data:\n%s", n.as, strings.Join(n.passed, "\n"))
+	}
 	n.emit(EventAchieved, fmt.Sprintf("namespace %s is restored", n.as))
+	if n.as != n.name && len(n.Claims) > 0 {
+		n.note("to read its volumes, see `muster help volumes-guide fetching-a-file-from-a-backup`")
+	}
 	r.Done = true
 	return r, nil
 }
@@ -114,10 +121,18 @@ func (n *namespaceRestore) planVolumes(ctx context.Context) error {
 			choice.At = n.created
 			claim.SetVolume(fmt.Sprintf("%.100s-%s-%d", old.Metadata.Name, n.as, n.created.Unix()))
 		}
-		if live, exists := n.live[claim.String()]; !bound || exists && live.Volume() != claim.Volume() {
+		if !bound {
 			continue
 		}
 		name, from := n.as+"/"+claim.Metadata.Name, volumes.Origin{Claim: old.Claim(), Volume: old.Metadata.Name}
+		if live, exists := n.live[claim.String()]; exists && live.Volume() != claim.Volume() {
+			line := name + " was created again, and keeps its new volume"
+			if b, found := s.Of(from).Newest(choice); found && n.as == n.name {
+				line += fmt.Sprintf(": for its previous data, run `muster volumes restore %s --at %s`", name, b.ShortID())
+			}
+			n.passed = append(n.passed, line)
+			continue
+		}
 		i := slices.IndexFunc(s.Volumes, func(v volumes.Volume) bool { return v.Name() == claim.Volume() && v.Claim() == name })
 		switch b, found := s.Of(from).Newest(choice); {
 		case i >= 0 && s.Volumes[i].Released():
@@ -140,6 +155,9 @@ func (n *namespaceRestore) question() string {
 	text := fmt.Sprintf("This creates %s in namespace %s, as they were at %s. Objects that exist stay as they are.", prose.Plural(len(missing), "object"), n.as, withAge(n.created))
 	if n.as != n.name {
 		text += " Its workloads are stopped."
+		if n.live[n.Namespace.String()].Kind != "" {
+			text += " That namespace exists already."
+		}
 	}
 	list := func(heading string, lines []string) {
 		if len(lines) > 0 {
@@ -156,7 +174,7 @@ func (n *namespaceRestore) question() string {
 		list("Objects:", names(missing))
 	}
 	list("Left out, as they would run or take traffic:", names(n.Skipped))
-	list("Volumes:", n.lines)
+	list("Volumes:", slices.Concat(n.lines, n.passed))
 	return text
 }
 

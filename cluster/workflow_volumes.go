@@ -31,6 +31,8 @@ type VolumeRestore struct {
 	Claim string
 	// At is the latest time of the backup; zero is none.
 	At time.Time
+	// Snapshot is the ID of the backup, or its beginning. It may be empty.
+	Snapshot string
 	// Inconsistent also allows a backup whose files are not those of one point in time.
 	Inconsistent bool
 	Timeout      time.Duration // as of VolumeMove
@@ -82,6 +84,8 @@ func (c *Cluster) MoveVolume(ctx context.Context, m VolumeMove) (r Result, err e
 		return r, unchanged(fmt.Errorf("%s is an ephemeral volume, which is deleted with its pod", v.Claim()))
 	case !slices.ContainsFunc(account.Nodes, func(n workload.Node) bool { return n.Metadata.Name == m.To }):
 		return r, unchanged(fmt.Errorf("%q is not a node of the cluster: `kubectl get nodes` lists them", m.To))
+	case !slices.ContainsFunc(account.Nodes, func(n workload.Node) bool { return n.Metadata.Name == v.Node() && n.Status.Conditions.True("Ready") }):
+		return r, unchanged(nodeNotReady(v))
 	}
 	t := volumes.MoveOf(groups[own], cmp.Or(m.Timeout, DefaultDrainTimeout))
 	t.Node = m.To
@@ -94,6 +98,10 @@ func (c *Cluster) MoveVolume(ctx context.Context, m VolumeMove) (r Result, err e
 		return r, unchanged(err)
 	}
 	return c.runVolumeTask(ctx, r, t, fmt.Sprintf("This moves %s from %s to %s.%s", prose.ShortList(t.Claims()), v.Node(), m.To, restarts))
+}
+
+func nodeNotReady(v volumes.Volume) error {
+	return fmt.Errorf("%s is on %s, which is not ready: if its machine is lost, `muster replace %[2]s` and `muster remove --dead %[2]s` restore its volumes", v.Claim(), v.Node())
 }
 
 // restarted adds the losses of the eviction of some pods to a result, and returns a sentence about them.
@@ -121,12 +129,15 @@ func (c *Cluster) RestoreVolume(ctx context.Context, o VolumeRestore) (r Result,
 	if err != nil {
 		return r, unchanged(err)
 	}
-	from, b, found := s.Newest(v.Claim(), volumes.Choice{At: o.At, Inconsistent: o.Inconsistent})
-	if !found {
-		return r, unchanged(fmt.Errorf("%s has no such backup: `muster volumes list %[1]s` lists its backups", v.Claim()))
+	b, err := s.Source(v, volumes.Choice{At: o.At, Inconsistent: o.Inconsistent}, o.Snapshot)
+	if err != nil {
+		return r, unchanged(err)
 	}
-	item := volumes.Item{Object: v.Object, From: from, Choice: volumes.Choice{At: b.Time, Inconsistent: o.Inconsistent}, NotBefore: b.Time}
+	item := volumes.Item{Object: v.Object, From: b.From, Choice: volumes.Choice{At: b.Time, Inconsistent: o.Inconsistent}, NotBefore: b.Time}
 	question := fmt.Sprintf("This sets %s back to its backup of %s.", v.Claim(), withAge(b.Time))
+	if b.From.Volume != v.Name() {
+		question = fmt.Sprintf("This gives %s the data that a deleted claim with its name had at %s.", v.Claim(), withAge(b.Time))
+	}
 	t, busy := s.TaskOf(v.Name())
 	if busy && !t.Lost {
 		return r, unchanged(fmt.Errorf("a %s of %s has not ended: %s", t.Kind, v.Claim(), t.Progress))
@@ -145,7 +156,7 @@ func (c *Cluster) RestoreVolume(ctx context.Context, o VolumeRestore) (r Result,
 		t.Node, t.Lost = "", true
 		return c.runVolumeTask(ctx, r, t, question+fmt.Sprintf(" Its node %s has left the cluster, so another one gets it.", v.Node()))
 	case !account.Nodes[i].Status.Conditions.True("Ready"):
-		return r, unchanged(fmt.Errorf("%s is on %s, which is not ready: if its machine is lost, `muster replace %[2]s` and `muster remove --dead %[2]s` restore its volumes", v.Claim(), v.Node()))
+		return r, unchanged(nodeNotReady(v))
 	}
 	restarts, err := restarted(&r, volumes.Users(account.Pods, v.Claim()))
 	if err != nil {

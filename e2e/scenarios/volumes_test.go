@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -253,6 +254,31 @@ func (u *user) killedAtEachStep(t *testing.T) {
 	}
 }
 
+// restoreAfterNewClaims deletes the namespace and applies its manifests again, which gives it empty volumes. Then it follows the advice of the restore.
+func (u *user) restoreAfterNewClaims(t *testing.T, file string) {
+	u.sql(t, "create table survivor as select 'the last write' as mark")
+	u.kubectl(t, "delete", "namespace", "shop")
+	u.kubectl(t, "apply", "-f", u.fileWith(t, shopDatabases))
+	u.kubectl(t, "wait", "-n", "shop", "pvc", "--all", "--for=jsonpath={.status.phase}=Bound", "--timeout=5m")
+	u.muster(t, "backup", "create")
+	if r := u.run(t, "muster", "", "volumes", "restore", "shop/pg-db-0", "--yes"); r.code == 0 || !strings.Contains(r.stderr, "several claims") {
+		t.Fatalf("a restore without a choice: %s", r)
+	}
+	r := u.run(t, "muster", "", "restore", file, "--namespace", "shop", "--yes")
+	advice := regexp.MustCompile(`restore\s+(shop/\S+)\s+--at\s+(\w+)`).FindAllStringSubmatch(r.stderr[max(0, strings.LastIndex(r.stderr, "not all of its data")):], -1)
+	if r.code == 0 || len(advice) == 0 {
+		t.Fatalf("the restore of the namespace: %s", r)
+	}
+	for _, command := range advice {
+		t.Log(u.muster(t, "volumes", "restore", command[1], "--at", command[2], "--yes"))
+	}
+	t.Log(u.muster(t, "volumes", "list", "shop/pg-db-0"))
+	u.databaseServes(t)
+	if got := u.sql(t, "select mark from survivor"); got != "the last write" {
+		t.Errorf("the database has %q", got)
+	}
+}
+
 func (u *user) deletedNamespace(t *testing.T) {
 	u.muster(t, "backup", "create", "--to", u.dir)
 	files, _ := filepath.Glob(u.dir + "/*.backup") // the pattern is valid
@@ -275,6 +301,7 @@ func (u *user) deletedNamespace(t *testing.T) {
 		return nil
 	})
 	u.kubectl(t, "delete", "namespace", "past")
+	u.restoreAfterNewClaims(t, file)
 	// Deleted volumes without a backup would stop the removal of their hosts.
 	for line := range strings.Lines(u.kubectl(t, "get", "pv", "--no-headers")) {
 		if strings.Contains(line, "Released") {

@@ -198,32 +198,28 @@ func Groups(all []Volume, pods []workload.Pod) [][]Volume {
 }
 
 // FullName returns the namespace/name of a present or deleted claim, whose namespace may be left out.
+// Deleted claims count only if no present one has the name.
 func (s Survey) FullName(claim string) (string, error) {
-	var found []string
+	var present, deleted []string
 	for _, v := range s.Volumes {
-		found = append(found, v.Claim())
-	}
-	for _, r := range s.Records {
-		found = append(found, r.Claim)
-	}
-	found = slices.DeleteFunc(found, func(name string) bool { return name != claim && path.Base(name) != claim })
-	switch found = slices.Compact(slices.Sorted(slices.Values(found))); len(found) {
-	case 0:
-		return "", fmt.Errorf("no volume has the claim %q: `muster volumes list` lists them", claim)
-	case 1:
-		return found[0], nil
-	}
-	return "", fmt.Errorf("several namespaces have the claim %q: name one of %s", claim, strings.Join(found, ", "))
-}
-
-// Newest returns the newest backup that a choice allows, of all volumes that a claim's name has had.
-func (s Survey) Newest(claim string, by Choice) (from Origin, newest Backup, found bool) {
-	for _, r := range s.Records {
-		if b, has := r.Newest(by); has && r.Claim == claim && b.Time.After(newest.Time) {
-			from, newest, found = r.Origin(), b, true
+		if v.Released() {
+			deleted = append(deleted, v.Claim())
+		} else {
+			present = append(present, v.Claim())
 		}
 	}
-	return from, newest, found
+	for _, r := range s.Records {
+		deleted = append(deleted, r.Claim)
+	}
+	for _, found := range [][]string{present, deleted} {
+		found = slices.DeleteFunc(found, func(name string) bool { return name != claim && path.Base(name) != claim })
+		if found = slices.Compact(slices.Sorted(slices.Values(found))); len(found) == 1 {
+			return found[0], nil
+		} else if len(found) > 1 {
+			return "", fmt.Errorf("several namespaces have the claim %q: name one of %s", claim, strings.Join(found, ", "))
+		}
+	}
+	return "", fmt.Errorf("no volume has the claim %q: `muster volumes list` lists them", claim)
 }
 
 // Of returns the record of a volume, which has no backups if there is none.

@@ -8,7 +8,7 @@ var faults = FaultTable{
 	{fault.HostUnreachable, "host", "a node is NotReady and its pods are being replaced",
 		"check that the host is up and accepts your SSH login; `muster check` shows the details"},
 	{fault.NodeLost, "host", "a node's pods stay in Terminating, and pods with volumes do not start on other nodes",
-		"start the machine. If it is powered off and will stay off, run `muster maintenance HOST on --dead` to move its pods and their volumes to other nodes"},
+		"start the machine. If it is powered off and will stay off, run `muster maintenance HOST on --dead` to move its pods to other nodes. Local volumes stay: if its disk is lost, `muster replace HOST` or `muster remove --dead HOST` restores them"},
 	{fault.NodeOutOfService, "host", "no pod starts on a node, whether its machine runs or not",
 		"start the machine, then run `muster maintenance HOST off` to return it to the cluster"},
 	{fault.HostsApart, "host", "some nodes are NotReady or cannot connect to other nodes, although SSH to them works",

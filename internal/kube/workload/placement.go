@@ -103,7 +103,7 @@ func (at Placement) Refusal(pods []Pod, claims []string, node string) string {
 			return fmt.Sprintf("pod %s belongs to its node", p)
 		}
 		if reason, _ := t.place(&pods[i], p.Requests()); reason != "" {
-			return fmt.Sprintf("%s does not suit pod %s, or has no room for its requests", node, p)
+			return fmt.Sprintf("the taints or labels of %s do not suit pod %s, or it has no room for its requests", node, p)
 		}
 	}
 	return ""

@@ -197,7 +197,7 @@ func downloadVolumes(ctx context.Context, c *session.Session, dir string, wanted
 	}
 	if len(c.Inventory.Backup.Copies) == 0 {
 		if s, _ := volumes.ReadSurvey(c.Backups().Get(ctx)); len(s.Records) > 0 { // a download needs no API server
-			c.Warn("the file does not contain the local volumes: `muster backup download --volumes` saves their backups beside it")
+			c.Warn("the backups of the volumes stay in the cluster: for the loss of all machines, also run `muster backup download --volumes`")
 		}
 	}
 	return nil

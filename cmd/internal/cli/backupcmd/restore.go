@@ -116,7 +116,9 @@ func (o *restoreOptions) openBackup(ctx context.Context, path string) (*backup.A
 		return nil, err
 	}
 	file, err := os.Open(path)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the backup: %w: `muster backup download NAME` saves one of `muster backup list` as a file", err)
+	} else if err != nil {
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}
 	defer file.Close()

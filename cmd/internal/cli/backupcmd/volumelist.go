@@ -29,6 +29,7 @@ type listedVolume struct {
 	health.Volume
 	// Deleted is set if its claim is. It has no Node once only its backups are left.
 	Deleted   bool             `json:"deleted,omitempty"`
+	DeletedAt time.Time        `json:"deletedAt,omitzero"`
 	Path      string           `json:"path,omitempty"`
 	Requested string           `json:"requested,omitempty"`
 	UsedBytes *int64           `json:"usedBytes,omitempty"` // nil if its node did not answer
@@ -73,6 +74,9 @@ func listVolumes(ctx context.Context, c *session.Session, args []string) ([]list
 			Deleted: v.Released(), Path: v.Spec.Local.Path, Requested: v.Spec.Capacity.Storage,
 			Task: t.Progress, Backups: append([]volumes.Backup{}, v.Record.Backups...),
 		})
+		if v.Released() {
+			all[len(all)-1].DeletedAt = v.Status.Since
+		}
 	}
 	for _, r := range s.Records {
 		exists := slices.ContainsFunc(s.Volumes, func(v volumes.Volume) bool { return v.Claim() == r.Claim && v.Name() == r.Volume })
@@ -145,6 +149,9 @@ func printVolumes(out io.Writer, all []listedVolume, withBackups bool, now time.
 		if v.Unprotected != "" && !v.OptedOut {
 			notes = append(notes, "not protected: "+v.Unprotected)
 		}
+		if withBackups && !v.DeletedAt.IsZero() {
+			notes = append(notes, fmt.Sprintf("its data of %s is on %s, in the PersistentVolume %s", v.DeletedAt.Format(time.RFC3339), v.Node, v.Name))
+		}
 		for _, note := range slices.DeleteFunc(notes, func(note string) bool { return note == "" }) {
 			below.WriteString("\n" + prose.Wrap("", v.Claim+": "+note))
 		}
@@ -162,16 +169,16 @@ func printVolumeBackups(out io.Writer, all []listedVolume) {
 	t := console.NewTable(out)
 	t.AppendHeader(table.Row{"TIME", "SIZE", "PAUSE", "CONSISTENT", "SNAPSHOT", "OF"})
 	for _, v := range all {
-		of := "this volume"
+		of := "this claim"
 		if v.Deleted {
-			of = "an old one"
+			of = "deleted claim"
 		}
 		for _, b := range v.Backups {
 			consistent := "yes"
 			if b.Inconsistent != "" {
 				consistent = "NO"
 			}
-			t.AppendRow(table.Row{b.Time.Format(time.RFC3339), atomicfile.Size(b.Bytes), fmt.Sprintf("%.2fs", b.PauseSeconds), consistent, fmt.Sprintf("%.8s", b.Snapshot), of})
+			t.AppendRow(table.Row{b.Time.Format(time.RFC3339), atomicfile.Size(b.Bytes), fmt.Sprintf("%.2fs", b.PauseSeconds), consistent, b.ShortID(), of})
 		}
 	}
 	t.SortBy([]table.SortBy{{Number: 1, Mode: table.Dsc}})

@@ -5,6 +5,9 @@ package backupcmd
 import (
 	"context"
 	"errors"
+	"regexp"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,7 +65,7 @@ func newVolumeRestoreCommand() *cobra.Command {
 		Example: "muster volumes restore shop/data-db-0\nmuster volumes restore shop/data-db-0 --at 2h",
 		Long: "Restore a volume from its newest good backup, or from an earlier one. The backup is written beside the volume while the pods run. " +
 			"Then they are restarted with it. The data that it replaces is kept as a deleted volume is.\n\n" +
-			"The backups of a deleted claim with the same name count, too.",
+			"The backups of a deleted claim with the same name count, too. If there are any, choose the backup with --at.",
 		RunE: flags.RunE(session.Changes, func(ctx context.Context, c *session.Session, args []string) error {
 			restore.Claim = args[0]
 			r, err := c.RestoreVolume(ctx, restore)
@@ -71,8 +74,12 @@ func newVolumeRestoreCommand() *cobra.Command {
 	}
 	flags.Add(cmd)
 	flags.AddLoss(cmd)
-	cmd.Flags().Func("at", "use the last backup up to this `time`, such as 2027-01-05T14:30:00Z, or 2h for two hours ago", func(text string) (err error) {
-		restore.At, err = parseMoment(text, time.Now())
+	cmd.Flags().Func("at", "use the last backup up to this `time`, such as 2027-01-05T14:30:00Z, or 2h for two hours ago; or the backup with this snapshot ID", func(text string) (err error) {
+		if snapshotID.MatchString(text) {
+			restore.Snapshot = text
+		} else {
+			restore.At, err = parseMoment(text, time.Now())
+		}
 		return err
 	})
 	cmd.Flags().BoolVar(&restore.Inconsistent, "inconsistent", false, "also use a backup whose files are not from one point in time")
@@ -80,14 +87,24 @@ func newVolumeRestoreCommand() *cobra.Command {
 	return cmd
 }
 
+var snapshotID = regexp.MustCompile(`^[0-9a-f]{8,64}$`)
+
 // parseMoment needs a zone, because a time in the wrong one would select another backup.
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
 		return now.Add(-ago), nil
 	}
+	if number, is := strings.CutSuffix(text, "d"); is {
+		if days, err := strconv.Atoi(number); err == nil && days > 0 {
+			return now.AddDate(0, 0, -days), nil
+		}
+	}
+	if minute, err := time.Parse("2006-01-02 15:04 UTC", text); err == nil { // as questions print it
+		return minute.Add(time.Minute - time.Second), nil
+	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return at, errors.New("want a time as `muster volumes list CLAIM` prints it, such as 2027-01-05T14:30:00Z, or an age such as 2h")
+		return at, errors.New("want a time or a snapshot of `muster volumes list CLAIM`, or an age such as 2h or 3d")
 	}
 	return at, nil
 }

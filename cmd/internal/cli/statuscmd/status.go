@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -131,7 +132,7 @@ func deletedVolumes(st cluster.Status) string {
 	for _, v := range st.DeletedVolumes {
 		claims = append(claims, fmt.Sprintf("%s on %s until %s", v.FormerClaim, v.Node, v.KeptUntil.UTC().Format(time.DateOnly)))
 	}
-	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help volumes-guide deleted-volumes`.", prose.Plural(len(claims), "deleted or replaced volume"), prose.ShortList(claims))
+	text := fmt.Sprintf("Nodes keep the data of %s: %s. See `muster help volumes-guide deleted-volumes`.", prose.Plural(len(claims), "deleted or replaced volume"), prose.ShortList(slices.Compact(claims)))
 	return "\n" + prose.Wrap("", text)
 }
 
