@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -193,9 +194,16 @@ func (c *rough) everything() string {
 		fmt.Sprint("ip -4 route show table ", captureTable), fmt.Sprint("ip -6 route show table ", captureTable)} {
 		argv := strings.Fields(command)
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
-		fmt.Fprintln(&text, command, err, withoutElements(string(out)))
+		fmt.Fprintln(&text, command, err, sortChains(withoutElements(string(out))))
 	}
 	return text.String()
+}
+
+// sortChains orders the chains of a table by name. nft prints them in the order in which they were first needed.
+func sortChains(table string) string {
+	parts := strings.Split(strings.TrimSuffix(table, "\n}\n"), "\n\n")
+	slices.Sort(parts)
+	return strings.Join(parts, "\n\n")
 }
 
 // withoutElements drops what nft prints in no certain order.
