@@ -13,12 +13,12 @@ git push -q "$WORK/repository" "$commit:refs/heads/main"
 export GOPRIVATE=github.com/muster-project GOCACHE=$(go env GOCACHE) GOENV=$(go env GOENV)
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://$WORK/repository.insteadOf GIT_CONFIG_VALUE_0=https://github.com/muster-project/muster
 cd "$WORK"
-GOBIN=$WORK CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -tags grpcnotrace "github.com/muster-project/muster/cmd/muster@$commit"
+GOBIN=$WORK GOGC=400 CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -tags grpcnotrace "github.com/muster-project/muster/cmd/muster@$commit"
 
 mkdir path
 ln -s "$(command -v go)" "$(command -v git)" path
 export MUSTER_MIRROR=$1 MUSTER_BUNDLE= XDG_CACHE_HOME=$WORK/cache XDG_CONFIG_HOME=$WORK/config KUBECONFIG=$WORK/kubeconfig
 PATH=$WORK/path ./muster init --file muster.yaml
-[ "$(./muster bundle list | grep -c agnhost)" = 0 ]
+[ "$(./muster bundle list | grep -c -e agnhost -e muster-pools)" = 0 ]
 ./muster sample --file muster.yaml
 [ "$(./muster bundle list | grep -c 'release of')" = 8 ]

@@ -46,6 +46,8 @@ type Options struct {
 	// Only are names of artifacts: if there are any, they alone are built,
 	// whatever their group.
 	Only []string
+	// Without are names of artifacts to leave out of their groups.
+	Without []string
 	// From is a directory, or an http(s) URL, of release files to take instead
 	// of building; docs/install.md has its layout. Empty: build everything.
 	From string

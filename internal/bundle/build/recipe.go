@@ -124,7 +124,8 @@ func selectRecipes(all []recipe, o Options) ([]recipe, error) {
 		wanted := append(optionalIn(o.Out), known.Artifacts(o.Addons...)...)
 		return slices.DeleteFunc(slices.Clone(all), func(r recipe) bool {
 			isWanted := isOptional(r.group) && (slices.Contains(wanted, r.name) || slices.Contains(wanted, r.plain))
-			return !isWanted && !slices.Contains(o.Groups, r.group) || r.arch != "" && !slices.Contains(o.Architectures, r.arch)
+			inGroup := slices.Contains(o.Groups, r.group) && !slices.Contains(o.Without, r.plain)
+			return !isWanted && !inGroup || r.arch != "" && !slices.Contains(o.Architectures, r.arch)
 		}), nil
 	}
 	var picked []recipe

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/internal/version/buildinfo"
+	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/release"
 )
@@ -36,6 +37,7 @@ func GetBundle(ctx context.Context, s console.Streams, kubernetes string, inv in
 				s.Warn(fmt.Sprintf("%v\nThe bundle may lack the architecture of a host that was not reached: `muster bundle build --download --arch ARCH` adds one.", err))
 			}
 			o := build.Options{Kubernetes: kubernetes, Out: dir, Groups: []string{bundle.Core}, IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s)}
+			o.Without = []string{workerpool.Program} // until an inventory has pools
 			for _, a := range inv.Addons {
 				o.Addons = append(o.Addons, a.Name)
 			}
@@ -61,6 +63,9 @@ func complete(ctx context.Context, s console.Streams, b *bundle.Bundle, inv inve
 	}
 	if len(inv.Settings.Charts) > 0 {
 		wanted = append(wanted, "helm")
+	}
+	if len(inv.Pools) > 0 {
+		wanted = append(wanted, workerpool.Program)
 	}
 	architectures := b.Architectures()
 	wanted = slices.DeleteFunc(wanted, func(name string) bool {
