@@ -126,11 +126,7 @@ func (n *namespaceRestore) planVolumes(ctx context.Context) error {
 		}
 		name, from := n.as+"/"+claim.Metadata.Name, volumes.Origin{Claim: old.Claim(), Volume: old.Metadata.Name}
 		if live, exists := n.live[claim.String()]; exists && live.Volume() != claim.Volume() {
-			line := name + " was created again, and keeps its new volume"
-			if b, found := s.Of(from).Newest(choice); found && n.as == n.name {
-				line += fmt.Sprintf(": for its previous data, run `muster volumes restore %s --at %s`", name, b.ShortID())
-			}
-			n.passed = append(n.passed, line)
+			n.passed = append(n.passed, name+" was created again, and keeps its new volume"+n.wayToData(s, from))
 			continue
 		}
 		i := slices.IndexFunc(s.Volumes, func(v volumes.Volume) bool { return v.Name() == claim.Volume() && v.Claim() == name })
@@ -148,6 +144,20 @@ func (n *namespaceRestore) planVolumes(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// wayToData returns the end of a sentence on how a claim gets the data of its deleted volume, or "".
+func (n *namespaceRestore) wayToData(s volumes.Survey, from volumes.Origin) string {
+	b, backedUp := s.Of(from).Newest(volumes.Choice{})
+	keepsMore := func(v volumes.Volume) bool { return v.Name() == from.Volume && v.Released() && !v.HasFinalBackup() }
+	switch {
+	case n.as != n.name:
+	case slices.ContainsFunc(s.Volumes, keepsMore):
+		return fmt.Sprintf(": its previous data is in the PersistentVolume %s; see `muster help volumes-guide deleted-volumes`", from.Volume)
+	case backedUp:
+		return fmt.Sprintf(": for its data of %s, run `muster volumes restore %s --at %s`", withAge(b.Time), from.Claim, b.ShortID())
+	}
+	return ""
 }
 
 func (n *namespaceRestore) question() string {

@@ -49,6 +49,11 @@ func (v Volume) Name() string { return v.Metadata.Name }
 // Protected reports whether backups are created of it.
 func (v Volume) Protected() bool { return v.Foreign == "" && !v.OptedOut }
 
+// HasFinalBackup reports whether it has a backup from after the last deletion of its claim. It may have been bound again after an earlier one.
+func (v Volume) HasFinalBackup() bool {
+	return v.Record.Final && v.Record.Problem == "" && !v.Record.Attempted.Before(v.Status.Since)
+}
+
 // Interval returns the time between two backups, given that of the cluster.
 func (v Volume) Interval(cluster time.Duration) time.Duration {
 	return min(cmp.Or(v.Every, cluster), cluster)

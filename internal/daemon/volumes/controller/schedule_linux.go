@@ -34,7 +34,7 @@ func (l *leader) due(v volumes.Volume) bool {
 	case len(r.Backups) == 0 || r.Outdated:
 		return true
 	case v.Released():
-		return r.Problem != "" || !r.Final
+		return !v.HasFinalBackup()
 	}
 	return r.Problem != "" || elapsed(r.Backups[0].Time, v.Interval(l.Every))
 }
