@@ -71,7 +71,8 @@ func (l *look) end(ctx context.Context, st *Host) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
-	if err := l.hosts.EndPod(ctx, st.Name); err != nil && !errtree.Has[lateError](context.Cause(ctx)) { // a late host goes on by itself
+	// A host that cannot test has created nothing, and a late one goes on by itself.
+	if err := l.hosts.EndPod(ctx, st.Name); err != nil && CannotTest(err) == nil && !errtree.Has[lateError](context.Cause(ctx)) {
 		st.found(diagnose.Start(fmt.Sprintf("the test pod or its Service was not deleted: %v", err)))
 	}
 }
