@@ -142,6 +142,9 @@ func (h *hosts) PodReaches(_ context.Context, host string, aims diagnose.Aims) (
 }
 
 func (h *hosts) EndPod(_ context.Context, host string) error {
+	if host == h.other {
+		return fmt.Errorf("install muster-node: %w", hostconn.ErrOtherRelease)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.alive = slices.DeleteFunc(h.alive, func(name string) bool { return name == host })
@@ -240,9 +243,10 @@ func TestUnhealthy(t *testing.T) {
 		"renewal": {spoil: func(h *hosts) {
 			h.ends, h.renewal = time.Now().AddDate(0, 4, 0), []string{"no control plane has renewed it"}
 		}, host: "w-1", says: "could not renew all its certificates"},
-		"network":      {spoil: func(h *hosts) { h.report = `{"errors": {"sysctls": "read-only"}}` }, host: "w-1", says: "could not be repaired"},
-		"cordoned":     {spoil: func(h *hosts) { h.nodes = node(`"unschedulable": true`, `{"type": "Ready", "status": "True"}`) }, host: "w-1", says: "cordoned", well: true},
-		"other muster": {spoil: func(h *hosts) { h.other = "w-1" }, host: "w-1", says: "another release", well: true},
+		"network":                           {spoil: func(h *hosts) { h.report = `{"errors": {"sysctls": "read-only"}}` }, host: "w-1", says: "could not be repaired"},
+		"cordoned":                          {spoil: func(h *hosts) { h.nodes = node(`"unschedulable": true`, `{"type": "Ready", "status": "True"}`) }, host: "w-1", says: "cordoned", well: true},
+		"other muster":                      {spoil: func(h *hosts) { h.other = "w-1" }, host: "w-1", says: "another release", well: true},
+		"other muster on the control plane": {spoil: func(h *hosts) { h.other = "cp-1" }, host: "cp-1", says: "another release", well: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := healthy()
