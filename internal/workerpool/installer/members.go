@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/plan"
+	"github.com/muster-project/muster/templates"
 )
 
 // Join installs members, and runs the probes of health.
@@ -30,6 +32,13 @@ func (in *Installer) Join(ctx context.Context, records workerpool.Records, batch
 // Drain evicts the pods of members, resets their machines, deletes their nodes, and refuses their certificates.
 func (in *Installer) Drain(ctx context.Context, records workerpool.Records, batch []workerpool.Member) Failures {
 	return in.work(ctx, records, names(batch), (*session).observe, removal(cluster.Remove{Drain: leave.Drain{Timeout: in.DrainTimeout}}))
+}
+
+// MovesVolumes reports whether Drain moves local volumes. The inventory does not tell: a cluster without
+// the add-on local-path gets the controller for that with its first local volume.
+func (in *Installer) MovesVolumes() bool {
+	_, err := os.Stat(in.path(templates.UnitDir + "/" + templates.VolumeControllerService))
+	return err == nil
 }
 
 // Reset is Drain without the evictions.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/internal/workerpool"
 	"github.com/muster-project/muster/internal/workerpool/installer"
 )
@@ -35,7 +34,7 @@ func (p *pass) observeNodes(ctx context.Context) (err error) {
 	if p.volumes, err = p.Store.LocalVolumes(ctx, members, leaving); err != nil {
 		return err
 	}
-	p.movesVolumes = units.VolumeController().Wanted(p.Installer.Inventory)
+	p.movesVolumes = p.Installer.MovesVolumes()
 	p.podLosses = map[string]string{}
 	for _, m := range p.record().Members {
 		if !p.registered(m) || p.nodes[m.Name].Ready() && m.Phase != workerpool.Deleting {
