@@ -31,8 +31,9 @@ func someRuns() results {
 			idle: idle(1),
 		})
 		r.peer = append(r.peer, peerRun{
-			prepared: preparation{copyPrograms: seconds(9), copyImages: seconds(14), importImages: seconds(15)},
-			init:     cost{seconds(2 * wall), seconds(30)}, join: cost{seconds(8), seconds(6)},
+			prepared:       preparation{copyPrograms: seconds(9), copyImages: seconds(14), importImages: seconds(15)},
+			preparedWorker: preparation{copyPrograms: seconds(9), copyImages: seconds(4), importImages: seconds(6)},
+			init:           cost{seconds(2 * wall), seconds(30)}, join: cost{seconds(8), seconds(6)},
 			network: cost{wall: seconds(12)}, idle: idle(2),
 		})
 	}

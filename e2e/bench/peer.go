@@ -21,7 +21,7 @@ func (b *bench) peerRun(ctx context.Context, l *lab.Lab) (peerRun, error) {
 		return r, err
 	}
 	ofWorkers := func(artifact string) bool { return artifact == "peer-kube-proxy" || artifact == "peer-pause" }
-	if _, err = b.preparePeer(ctx, l, worker, ofWorkers); err != nil {
+	if r.preparedWorker, err = b.preparePeer(ctx, l, worker, ofWorkers); err != nil {
 		return r, err
 	}
 	checks := " --ignore-preflight-errors=" + strings.Join(kubeadm.Ignored(), ",")

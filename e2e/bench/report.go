@@ -67,12 +67,15 @@ func rows(r results) []row {
 	peerInit := times(r.peer, func(p peerRun) time.Duration { return p.init.wall })
 	peerBare := times(r.peer, func(p peerRun) time.Duration { return p.prepared.all() + p.init.wall + p.network.wall })
 	peerJoin := times(r.peer, func(p peerRun) time.Duration { return p.join.wall })
+	peerBareJoin := times(r.peer, func(p peerRun) time.Duration { return p.preparedWorker.all() + p.join.wall })
+	ready := values(r.muster, func(m musterRun) float64 { return m.joinReport.taskEnd(worker + "/cni/ready") })
 	const initAlone, joinAlone = "`kubeadm init` alone", "`kubeadm join`, prepared"
 	return slices.Concat([]row{
 		compare("bare control plane until DNS answers, s", "kubeadm, the same", dns, peerBare).top(),
 		compare("the same, s", initAlone, dns, peerInit).top(),
 		compare("all of `muster init`, s", initAlone, times(r.muster, func(m musterRun) time.Duration { return m.init.wall }), peerInit),
-		compare("bare worker until Ready, s", joinAlone, values(r.muster, func(m musterRun) float64 { return m.joinReport.taskEnd(worker + "/cni/ready") }), peerJoin).top(),
+		compare("bare worker until Ready, s", "kubeadm, the same", ready, peerBareJoin).top(),
+		compare("the same worker, s", joinAlone, ready, peerJoin),
 		compare("all of `muster join`, s", joinAlone, times(r.muster, func(m musterRun) time.Duration { return m.join.wall }), peerJoin),
 	},
 		r.idleRows("idle worker", true, func(a atRest) usage { return a.empty[worker] }),

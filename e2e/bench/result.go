@@ -33,10 +33,11 @@ type musterRun struct {
 
 // peerRun is the same by kubeadm.
 type peerRun struct {
-	prepared   preparation // of the control-plane machine, before kubeadm's clock
-	init, join cost
-	network    cost // after init, until DNS answers
-	idle       atRest
+	// prepared is of the control-plane machine. Both come before kubeadm's clock starts.
+	prepared, preparedWorker preparation
+	init, join               cost
+	network                  cost // after init, until DNS answers
+	idle                     atRest
 }
 
 type preparation struct{ copyPrograms, copyImages, importImages time.Duration }
