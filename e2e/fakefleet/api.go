@@ -59,6 +59,7 @@ func (p *process) Call(ctx context.Context, as kube.Credentials, c kube.Call) (b
 		writes := p.fleet.api.Writes
 		body, err = server.answer(ctx, c)
 		p.fleet.counts.APIWrites += p.fleet.api.Writes - writes
+		p.fleet.counts.APIBytes += int64(min(p.fleet.api.Writes-writes, 1) * len(c.Body))
 		return err
 	}
 	if c.Method == http.MethodGet || strings.Contains(c.Path, "dryRun") {

@@ -122,6 +122,7 @@ type Counts struct {
 	Commands       int   // over SSH
 	Starts         int   // of services, by muster
 	APIWrites      int   // by muster
+	APIBytes       int64 // of their bodies
 	TestPods       int   // that muster has created through the API; they are not among APIWrites
 }
 

@@ -43,6 +43,7 @@ type Machine struct {
 	off       bool
 	frozen    *frozenDisk // while it is off
 	isolated  bool        // from the operator
+	hangs     bool        // it does not answer the operator
 	boots     int
 	units     map[string]*unit
 	users     map[string]bool

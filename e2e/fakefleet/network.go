@@ -82,6 +82,7 @@ func (m *Machine) connect() (net.Conn, error) {
 	// TCP's handshake takes a round trip before the first byte.
 	opens := time.Now().Add(m.fleet.latency)
 	w := &wire{up: newQueue(m.fleet.latency/2, opens, &m.received), down: newQueue(m.fleet.latency/2, opens, &m.sent)}
+	w.down.drops.Store(m.hangs)
 	m.plug(w)
 	m.server.Accept(&end{in: w.up, out: w.down})
 	return &end{in: w.down, out: w.up}, nil
@@ -107,6 +108,13 @@ func (m *Machine) Isolate(isolated bool) {
 	m.fleet.mu.Lock()
 	defer m.fleet.mu.Unlock()
 	m.isolated = isolated
+}
+
+// Hang makes the machine accept new connections of the operator, and never answer.
+func (m *Machine) Hang() {
+	m.fleet.mu.Lock()
+	defer m.fleet.mu.Unlock()
+	m.hangs = true
 }
 
 // Partition drops all further data of the machine's connections, which neither end notices. New ones work.

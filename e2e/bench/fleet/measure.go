@@ -17,9 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/muster-project/muster/e2e/fakefleet"
+	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/testutil/sshtest"
 )
@@ -135,24 +134,12 @@ func (o options) run(f *fakefleet.Fleet, cmd *exec.Cmd) (c cost, out []byte, err
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	used := ownCPU()
 	before, begun := f.Counts(), time.Now()
-	if err := cmd.Start(); err != nil {
-		return c, nil, err
-	}
-	ended := make(chan error)
-	go func() { ended <- cmd.Wait() }()
-	for running := true; running; {
-		c.memory = max(c.memory, peakMemory(cmd.Process.Pid))
-		select {
-		case err = <-ended:
-			running = false
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+	usage, err := program.Measure(cmd)
 	if err != nil {
 		text := stdout.String() + stderr.String()
 		return c, nil, fmt.Errorf("%s: %w\n%s", cmd, err, text[max(0, len(text)-2000):])
 	}
-	c.wall, c.cpu = time.Since(begun), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	c.wall, c.cpu, c.memory = usage.Wall, usage.CPU, usage.Memory
 	c.hostsCPU = ownCPU() - used
 	now := f.Counts()
 	written, err := f.Written(begun)
@@ -168,17 +155,6 @@ func ownCPU() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
-// peakMemory returns the most bytes that a process has had resident, or 0 if it has ended. ru_maxrss of
-// getrusage(2) would include the memory of this process, which it had before execve.
-func peakMemory(pid int) int64 {
-	process, err := procfs.NewProc(pid)
-	if err != nil {
-		return 0
-	}
-	status, _ := process.NewStatus() // empty after an error
-	return int64(status.VmHWM)       //nolint:gosec // far below 2^63
 }
 
 const sharingHosts = 50

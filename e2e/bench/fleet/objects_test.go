@@ -3,18 +3,15 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/muster-project/muster/e2e/fakefleet"
 	"github.com/muster-project/muster/e2e/program"
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/kube/kubetest"
 	"github.com/muster-project/muster/internal/poll"
 )
@@ -39,28 +36,6 @@ func installed(b *testing.B, hosts int) (options, *fakefleet.Fleet) {
 	_, _, err = o.run(f, o.command(b.Context(), f, "init"))
 	must(b, err)
 	return o, f
-}
-
-// BenchmarkManyObjects runs commands on five hosts whose API has the objects of a large cluster.
-func BenchmarkManyObjects(b *testing.B) {
-	o, f := installed(b, 5)
-	for _, command := range []string{"status", "rolling w-1 --reboot", "plan"} {
-		args := strings.Fields(command)
-		if command == "plan" {
-			must(b, f.Describe(fakefleet.Shape{ControlPlanes: 3, Workers: 2, Kubernetes: kubernetes.Newest().Version}))
-		}
-		for _, pods := range []int{15_000, 150_000} {
-			f.More = map[string]kube.Get{kube.Pods: kubetest.Pods(pods, 4000), kube.Nodes: kubetest.Nodes(pods / 30), kube.Budgets: kubetest.Budgets(pods / 5)}
-			b.Run(fmt.Sprint(args[0], "/", pods), func(b *testing.B) {
-				for b.Loop() {
-					c, _, err := o.run(f, o.command(b.Context(), f, args...))
-					must(b, err)
-					b.ReportMetric(float64(c.memory)/1e6, "peak-MB")
-					b.ReportMetric(c.cpu.Seconds(), "CPU-s")
-				}
-			})
-		}
-	}
 }
 
 func BenchmarkStatusOfAThousand(b *testing.B) {

@@ -90,10 +90,15 @@ func (c *Cluster) Replace(old, text string) error {
 	return os.WriteFile(c.file(), c.inventory, 0o600)
 }
 
+// Env returns the variables with which muster uses this cluster.
+func (c *Cluster) Env() []string {
+	return []string{"MUSTER_INVENTORY=" + c.file(), "KUBECONFIG=" + c.Kubeconfig()}
+}
+
 // Muster runs muster, and returns its standard output.
 func (c *Cluster) Muster(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(c.dir, "muster"), args...)
-	cmd.Env = append(os.Environ(), "MUSTER_INVENTORY="+c.file(), "KUBECONFIG="+c.Kubeconfig())
+	cmd.Env = append(os.Environ(), c.Env()...)
 	return program.Output(cmd)
 }
 
