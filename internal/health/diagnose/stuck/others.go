@@ -164,7 +164,7 @@ func (v *view) keeps(n namespace) *diagnose.Finding {
 			left = append(left, text)
 		}
 	}
-	if pods := v.podsIn(n.Metadata.Name); pods > 0 {
+	if pods := v.podsIn[n.Metadata.Name]; pods > 0 {
 		left = append(left, fmt.Sprintf("pods: %d", pods))
 	}
 	undiscovered, refused := message("NamespaceDeletionDiscoveryFailure"), message("NamespaceDeletionContentFailure")
@@ -180,13 +180,4 @@ func (v *view) keeps(n namespace) *diagnose.Finding {
 		return faults.Found(fault.NamespaceKept, "no controller has removed the namespace's finalizer "+others[0])
 	}
 	return faults.Found(fault.ControllerLate, "it is empty, and kube-controller-manager has not deleted it")
-}
-
-func (v *view) podsIn(namespace string) (count int) {
-	for _, p := range v.pods {
-		if p.Metadata.Namespace == namespace {
-			count++
-		}
-	}
-	return count
 }

@@ -63,7 +63,8 @@ type view struct {
 	namespace string
 	now       time.Time
 	nodes     map[string]diagnose.Node
-	pods      []workload.Pod
+	pods      []workload.Pod // those that may be stuck, or keep a claim
+	podsIn    map[string]int // counts all, by namespace
 	warnings  map[string][]string
 
 	report Report
@@ -71,7 +72,7 @@ type view struct {
 
 // Diagnose finds what is stuck in a namespace, or in all.
 func Diagnose(ctx context.Context, api objects.Getter, namespace string, now time.Time) (Report, error) {
-	v := &view{Getter: api, namespace: namespace, now: now, nodes: map[string]diagnose.Node{}}
+	v := &view{Getter: api, namespace: namespace, now: now, nodes: map[string]diagnose.Node{}, podsIn: map[string]int{}}
 	v.report = Report{Schema: "muster/stuck/v1", Namespace: namespace, Findings: []diagnose.Finding{}, Unread: []string{}}
 	nodes, err := objects.List[diagnose.Node](ctx, api, kube.Nodes, nil)
 	if err != nil {
@@ -80,8 +81,8 @@ func Diagnose(ctx context.Context, api objects.Getter, namespace string, now tim
 	for _, n := range nodes {
 		v.nodes[n.Metadata.Name] = n
 	}
-	if v.pods, err = objects.List[workload.Pod](ctx, api, kube.In(kube.Pods, namespace), nil); err != nil {
-		return v.report, err
+	if err := kube.Each(v.get(ctx), kube.In(kube.Pods, namespace), v.addPod); err != nil {
+		return v.report, fmt.Errorf("read the pods: %w", err)
 	}
 	if v.warnings, err = objects.Warnings(ctx, api, namespace, "Pod"); err != nil {
 		v.unread(err)
@@ -94,6 +95,13 @@ func Diagnose(ctx context.Context, api objects.Getter, namespace string, now tim
 		}
 	}
 	return v.report, nil
+}
+
+func (v *view) addPod(p workload.Pod) {
+	v.podsIn[p.Metadata.Namespace]++
+	if !p.Ready() || p.Metadata.Deleting() || len(p.Claims()) > 0 {
+		v.pods = append(v.pods, p)
+	}
 }
 
 func (v *view) unread(err error) {
