@@ -7,6 +7,7 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -122,7 +123,10 @@ func (a *Agent) read(ctx context.Context, r protocol.Request, w *protocol.Writer
 		return answer(w, protocol.Data{Data: key}, err)
 	case protocol.OpGet:
 		object, err := a.Host.API.Call(ctx, r.As, kube.Call{Method: http.MethodGet, Path: r.Name})
-		return answer(w, protocol.Data{Data: object}, err)
+		if err != nil {
+			return err
+		}
+		return w.Bytes(bytes.NewReader(object))
 	case protocol.OpAPIUse:
 		report, err := a.apiUse(ctx, r.As)
 		return answer(w, report, err)

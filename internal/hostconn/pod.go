@@ -154,8 +154,7 @@ func (p *Pool) Get(ctx context.Context, name string, as kube.Credentials, path s
 	if !ok {
 		return nil, ErrNotConnected
 	}
-	answer, err := protocol.Call[protocol.Data](ctx, conn.session, protocol.Request{Op: protocol.OpGet, Name: path, As: as})
-	return answer.Data, err
+	return protocol.ReadAll(ctx, conn.session, protocol.Request{Op: protocol.OpGet, Name: path, As: as})
 }
 
 func call[T any](ctx context.Context, o *Pool, name string, r protocol.Request) (T, error) {

@@ -257,7 +257,7 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 			return errors.New("the API server does not answer")
 		}
 		list, _, _ := strings.Cut(r.Name, "?")
-		return w.Value(protocol.Data{Data: []byte(`{"items": ` + cmp.Or(string(n.objects[path.Base(list)]), "[]") + `}`)})
+		return w.Bytes(strings.NewReader(`{"items": ` + cmp.Or(string(n.objects[path.Base(list)]), "[]") + `}`))
 	case protocol.OpAuthority:
 		return w.Value(protocol.Data{Data: n.caCert})
 	case protocol.OpSign:

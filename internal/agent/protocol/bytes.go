@@ -70,7 +70,7 @@ func Bytes(ctx context.Context, s *Session, r Request) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	dec := json.NewDecoder(stream)
+	dec := json.NewDecoder(oneAnswer(stream))
 	var first instead
 	if _, err := receive(ctx, dec, &first); err != nil {
 		stop()
@@ -87,6 +87,17 @@ func Bytes(ctx context.Context, s *Session, r Request) (io.ReadCloser, error) {
 		return nil, brokenOff(ctx, err)
 	}
 	return &body{ctx: ctx, rest: rest, stop: stop}, nil
+}
+
+// ReadAll is Bytes for an answer that is held in memory, and so has the limit of other answers.
+func ReadAll(ctx context.Context, s *Session, r Request) ([]byte, error) {
+	answer, err := Bytes(ctx, s, r)
+	if err != nil {
+		return nil, s.why(err)
+	}
+	defer answer.Close()
+	content, err := io.ReadAll(oneAnswer(answer))
+	return content, s.why(err)
 }
 
 // body reads the chunks of one call. Reading fails when the caller's context ends.
@@ -121,7 +132,7 @@ func (b *body) next() error {
 	if b.left > 0 {
 		return nil
 	}
-	if _, err := receive(b.ctx, json.NewDecoder(b.rest), &Ack{}); err != nil {
+	if _, err := receive(b.ctx, json.NewDecoder(oneAnswer(b.rest)), &Ack{}); err != nil {
 		return err
 	}
 	return io.EOF

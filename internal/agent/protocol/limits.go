@@ -27,6 +27,8 @@ type bounded struct {
 	left, limit int64
 }
 
+func oneAnswer(r io.Reader) io.Reader { return &bounded{r, maxAnswer, maxAnswer} }
+
 // next allows another message.
 func (b *bounded) next() { b.left = b.limit }
 

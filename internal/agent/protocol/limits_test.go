@@ -4,6 +4,7 @@ package protocol_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"net"
 	"strings"
@@ -44,6 +45,18 @@ func TestEndlessAnswers(t *testing.T) {
 		err := protocol.Stream(t.Context(), muster, protocol.Request{Op: protocol.OpSnapshot}, func(step.Event) {})
 		var long *protocol.TooLongError
 		if !errors.As(err, &long) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestEndlessBytes(t *testing.T) {
+	muster, _, _ := pair(t, none(), ops(protocol.OpGet, func(_ context.Context, _ protocol.Request, w *protocol.Writer) error {
+		return w.Bytes(rand.Reader)
+	}))
+	within(t, "the end of the call", func() {
+		_, err := protocol.ReadAll(t.Context(), muster, protocol.Request{Op: protocol.OpGet})
+		if _, long := errors.AsType[*protocol.TooLongError](err); !long {
 			t.Errorf("got %v", err)
 		}
 	})

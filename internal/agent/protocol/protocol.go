@@ -33,7 +33,7 @@ import (
 
 // Version is increased with every incompatible change. The two programs are shipped
 // together, so their versions must be equal.
-const Version = 22
+const Version = 23
 
 // Op names a call.
 type Op string
@@ -52,7 +52,7 @@ const (
 	OpTry      Op = "try"       // Request.Attempts -> []connectivity.Result, in their order
 	OpMeasure  Op = "measure"   // Request.Loads, Each, Reserved -> []connectivity.Speed, in their order
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
-	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> Data
+	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> bytes
 	OpWork     Op = "work"      // Request.As -> []diagnose.Finding
 	OpExamine  Op = "examine"   // -> diagnose.Examination
 	OpQuery    Op = "query"     // Request.Argv (a program that changes nothing) -> Output
