@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -39,15 +40,18 @@ func manyObjects(namespace string, count int) string {
 	return text.String()
 }
 
-// counting counts the writes of the record.
+// counting counts the writes of the record, and dry runs.
 type counting struct {
 	kube.API
-	writes atomic.Int32
+	writes, dryRuns atomic.Int32
 }
 
 func (c *counting) Call(ctx context.Context, as kube.Credentials, call kube.Call) ([]byte, error) {
 	if call.Method == http.MethodPatch && strings.Contains(call.Path, "/muster-manifests?") {
 		c.writes.Add(1)
+	}
+	if strings.Contains(call.Path, "dryRun") {
+		c.dryRuns.Add(1)
 	}
 	return c.API.Call(ctx, as, call)
 }
@@ -90,6 +94,52 @@ func TestManyObjectsShareTheirRecord(t *testing.T) {
 	m.fails(keys, "many.yaml: ConfigMap many/item-7")
 	m.converge(manifeststep.ManifestsPruned{As: server.As})
 	m.lacks("-n many configmap/item-241")
+}
+
+func TestUnchangedObjectsNeedNoDryRun(t *testing.T) {
+	m := newTeam(t)
+	api := &counting{API: m.Host.API}
+	m.Host.API = api
+	m.kubectl("create namespace owned")
+	const deployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: a, labels: {tier: web, team: red}}, spec: {replicas: 0, paused: true,
+selector: {matchLabels: {app: a}}, template: {metadata: {labels: {app: a}}, spec: {nodeSelector: {disk: ssd}, containers: [{name: main, image: app,
+args: [one, two], env: [{name: A, value: "1"}, {name: B, value: "2"}], ports: [{containerPort: 80}]}]}}}}`
+	const secret = `{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {word: one}}`
+	const account = `{apiVersion: v1, kind: ServiceAccount, metadata: {name: a}}`
+	paths := map[string]string{deployment: "/apis/apps/v1/namespaces/owned/deployments", secret: "/api/v1/namespaces/owned/secrets", account: "/api/v1/namespaces/owned/serviceaccounts"}
+	for _, c := range []struct {
+		document, old, next string // the document is applied, and then edited
+		patch               string // by another client
+		same                bool
+	}{
+		{document: deployment, same: true},
+		{document: secret, same: true},
+		{document: account, same: true},
+		{document: deployment, patch: `{"metadata":{"labels":{"other":"x"}}}`, same: true},
+		{document: deployment, old: ", team: red"},
+		{document: deployment, old: "team: red", next: "team: blue"},
+		{document: deployment, old: "team: red", next: "crew: red"},
+		{document: deployment, old: "[one, two]", next: "[one]"},
+		{document: deployment, old: `, {name: B, value: "2"}`},
+		{document: deployment, old: `{name: A, value: "1"}, {name: B, value: "2"}`, next: `{name: B, value: "2"}, {name: A, value: "1"}`},
+		{document: deployment, old: "containerPort: 80", next: "containerPort: 80, protocol: UDP"},
+		{document: deployment, patch: `{"metadata":{"labels":{"team":null}}}`},
+		{document: deployment, patch: `{"spec":{"template":{"spec":{"nodeSelector":{"zone":"b"}}}}}`},
+		{document: secret, old: "word: one", next: "word: two"},
+		{document: secret, patch: `{"data":{"word":"dHdv"}}`},
+	} {
+		o := step.Object{As: server.As, Path: paths[c.document], Name: "a", YAML: c.document}
+		m.must(o.Do(t.Context(), m.Host))
+		if c.patch != "" {
+			m.kubectl("patch -n owned --type merge", path.Base(o.Path)+"/a", "--patch="+c.patch)
+		}
+		o.YAML = strings.Replace(o.YAML, c.old, c.next, 1)
+		before := api.dryRuns.Load()
+		done, err := o.Done(t.Context(), m.Host)
+		if dryRuns := api.dryRuns.Load() - before; err != nil || done != c.same || done && dryRuns > 0 {
+			t.Errorf("%+v: done is %t after %d dry runs: %v", c, done, dryRuns, err)
+		}
+	}
 }
 
 var storageSize = regexp.MustCompile(`(?m)^apiserver_storage_size_bytes\S* (\S+)$`)

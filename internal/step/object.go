@@ -95,7 +95,7 @@ func (o Object) URL(query string) string {
 	return fmt.Sprintf("%s/%s%s", o.Path, url.PathEscape(o.Name), query)
 }
 
-// Done compares the object with the result of a dry-run apply. So defaults, other
+// Done compares the object with the result of a dry-run apply, unless it is plainly applied. So defaults, other
 // managers' fields and conversions do not count as differences. While a webhook keeps that from
 // working, it is enough that the object has all fields: the webhook's pod may wait for this run.
 func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
@@ -111,6 +111,9 @@ func (o Object) Done(ctx context.Context, h *host.Host) (bool, error) {
 		}
 		if err != nil {
 			return false, err
+		}
+		if o.isApplied(h, have) {
+			return true, nil
 		}
 		want, err := o.Apply(ctx, h, "&dryRun=All")
 		if kube.IsWebhookDown(err) && o.isPartOf(h, have) {
