@@ -251,6 +251,9 @@ spec:
   clusterIPs:{{range .ClusterIPs}}
   - {{quote .String}}{{end}}
   ipFamilyPolicy: {{if gt (len .ClusterIPs) 1}}PreferDualStack{{else}}SingleStack{{end}}
+  # A lookup sends two queries. In turn, one of them would go to the replica of a
+  # node that has died, and each lookup would wait five seconds for it.
+  trafficDistribution: PreferSameNode
   selector:
     k8s-app: kube-dns
   ports:
