@@ -38,7 +38,7 @@ func (s Survey) Source(v Volume, by Choice, snapshot string) (Source, error) {
 	// The newest backup may be that of an empty volume, which a claim got when it was created again.
 	var choices strings.Builder
 	for _, source := range found {
-		of := "a deleted claim"
+		of := "deleted or replaced data"
 		if source.From.Volume == v.Name() {
 			of = "the present claim"
 		}

@@ -25,7 +25,7 @@ func TestSourceIsNotGuessedAmongClaimsWithOneName(t *testing.T) {
 	}{
 		{records: []Record{present, other}, want: "cccccccc"},
 		{records: []Record{deleted, other}, want: "bbbbbbbb"},
-		{records: []Record{present, deleted}, want: "--at bbbbbbbb  for a deleted claim"},
+		{records: []Record{present, deleted}, want: "--at bbbbbbbb  for deleted or replaced data"},
 		{records: []Record{present, deleted}, at: at(30), want: "--at cccccccc  for the present claim"},
 		{records: []Record{present, deleted}, at: at(20), want: "aaaaaaaa"},
 		{records: []Record{present, deleted}, snapshot: "bbbbbbbb", want: "bbbbbbbb"},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -95,6 +96,9 @@ func listVolumes(ctx context.Context, c *session.Session, args []string) ([]list
 	return all, nil
 }
 
+// sizesScript prints a line for each directory. du fails for a file that is deleted meanwhile, and prints the sum anyway.
+const sizesScript = `for d; do size=$(du -s -B1 "$d/"); echo "${size%%[!0-9]*}"; done`
+
 // measure adds the space that the volumes use.
 func measure(ctx context.Context, c *session.Session, all []listedVolume) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
@@ -108,12 +112,14 @@ func measure(ctx context.Context, c *session.Session, all []listedVolume) {
 	var asking sync.WaitGroup
 	for node, own := range byNode {
 		asking.Go(func() {
+			argv := []string{"timeout", "15", "sh", "-c", sizesScript, "sh"}
 			for _, v := range own {
-				// du fails for a file that is deleted meanwhile, and prints the sum anyway.
-				out, _ := c.Pool.Run(ctx, node, "sh", "-c", `du -s -B1 "$0/" || true`, v.Path)
-				var used int64
-				if _, err := fmt.Sscan(string(out), &used); err == nil {
-					v.UsedBytes = &used
+				argv = append(argv, v.Path)
+			}
+			out, _ := c.Pool.Run(ctx, node, argv...) // it has the sizes up to the timeout
+			for i, line := range strings.Split(string(out), "\n") {
+				if used, err := strconv.ParseInt(line, 10, 64); err == nil && i < len(own) {
+					own[i].UsedBytes = &used
 				}
 			}
 		})
