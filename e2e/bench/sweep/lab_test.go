@@ -135,7 +135,8 @@ func manyVolumes(s site, count int) {
 	must(s.B, s.Configure("manifests: [volumes.yaml]", ""))
 	s.prepare("apply")
 	s.prepare("apply") // which finds the volumes, and installs their services
-	s.run("backup create", "backup create # without changes", "backup list", "volumes list", "volumes restore default/data-0 --yes", "status", "apply")
+	s.run("backup create", "backup create # without changes", "backup list", "volumes list", "status", "apply")
+	s.measure("`volumes restore`", s.command(s.muster, "volumes", "restore", "--yes", fmt.Sprint("default/data-", count-1)), []int{0})
 	s.run("backup download --volumes --to saved")
 	s.pages("backups")
 }
@@ -151,7 +152,7 @@ func largeEtcd(s site, megabytes int) {
 		must(s.B, err)
 	}
 	s.run("apply", "status", "etcd members", "etcd defrag --force", "secrets status", "secrets rotate", "backup create", "backup download --to saved")
-	s.run("certs status", "vulnerabilities", "kubeconfig --print", "test connectivity", "diagnose service kube-system/kube-dns", "support --to "+rand.Text())
+	s.run("certs status", "kubeconfig --print", "test connectivity", "diagnose service kube-system/kube-dns", "support --to "+rand.Text())
 	s.pages("etcd", "backups", "journal?host=cp-1&unit=etcd.service", "service?namespace=kube-system&name=kube-dns")
 	files, err := filepath.Glob(filepath.Join(s.operator.dir, "saved", "*.backup"))
 	must(s.B, err)
