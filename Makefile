@@ -195,6 +195,7 @@ bench: tools $(BIN)/muster ## the numbers of docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/pools -out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --out docs/development/benchmarks.md
 	$(GO) run ./e2e/bench/fleet --growth --out docs/development/benchmarks.md
+	$(GO) test -run NONE -bench . -timeout 0 ./e2e/bench/sweep
 	$(GO) run ./e2e/bench/proxier -out docs/development/benchmarks.md
 	$(BIN)/muster bundle extract runc containerd-shim-runc-v2 --to $(BIN)/peers
 	$(GO) run ./e2e/bench/shim -programs $(BIN)/peers -out docs/development/benchmarks.md
