@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/muster-project/muster/e2e/outage"
@@ -62,6 +63,10 @@ func (s *Side) Deploy(ctx context.Context, image string) error {
 
 // DeployClient creates the pod that Load uses, on the first worker.
 func (s *Side) DeployClient(ctx context.Context, image string) error {
+	const allowHostPorts = `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}}`
+	if _, err := s.API.CoreV1().Namespaces().Patch(ctx, namespace, types.MergePatchType, []byte(allowHostPorts), metav1.PatchOptions{}); err != nil {
+		return err
+	}
 	container := netexec(image)
 	container.Ports = []corev1.ContainerPort{{ContainerPort: serverPort, HostPort: clientPort}}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "client"}, Spec: corev1.PodSpec{NodeName: s.Nodes[1], Containers: []corev1.Container{container}}}
