@@ -24,9 +24,7 @@ type fieldSet map[string]fieldSet
 func (o Object) isApplied(h *host.Host, object []byte) bool {
 	var want, have Fields
 	document, err := o.document(h)
-	decoder := json.NewDecoder(bytes.NewReader(object))
-	decoder.UseNumber()
-	if err != nil || yaml.Unmarshal(document, &want) != nil || decoder.Decode(&have) != nil {
+	if err != nil || yaml.Unmarshal(document, &want) != nil || decodeExact(object, &have) != nil {
 		return false
 	}
 	owned, known := o.ownedFields(object)
@@ -43,6 +41,13 @@ func (o Object) isApplied(h *host.Host, object []byte) bool {
 		have["stringData"] = decoded(have["data"])
 	}
 	return known && owned.hasFields(have, want)
+}
+
+// decodeExact keeps numbers as they are written. An object and the keys of its items are compared, so both need it.
+func decodeExact(text []byte, into *Fields) error {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	return decoder.Decode(into)
 }
 
 // ownedFields returns what the step's manager has applied. It is not known if that was in another version of the API.
@@ -113,9 +118,7 @@ func (s fieldSet) hasItems(have, want []any) bool {
 	}
 	for key, below := range s {
 		var keys Fields
-		decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(key, "k:")))
-		decoder.UseNumber()
-		if decoder.Decode(&keys) != nil {
+		if decodeExact([]byte(strings.TrimPrefix(key, "k:")), &keys) != nil {
 			return false
 		}
 		i := slices.IndexFunc(have, func(item any) bool { return includes(item, keys) })
