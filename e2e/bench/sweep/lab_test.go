@@ -44,8 +44,10 @@ func BenchmarkLab(b *testing.B) {
 	} {
 		b.Run(input.name, func(b *testing.B) {
 			spec := lab.Spec{Name: "sweep", Machines: lab.Standard(1, 1, 0, 4096)}
-			c, err := labcluster.Up(b.Context(), spec, io.Discard, "--only", "helm,restic")
+			c, err := labcluster.Up(b.Context(), spec, io.Discard)
 			defer func() { must(b, c.Down(b.Context())) }()
+			must(b, err)
+			_, err = c.Muster(b.Context(), "bundle", "build", "--only", "helm,restic")
 			must(b, err)
 			dir := filepath.Dir(c.Kubeconfig())
 			s := site{operator{B: b, muster: filepath.Join(dir, "muster"), dir: dir, cluster: spec.Name, env: c.Env()}, c}

@@ -64,11 +64,10 @@ func (o operator) command(name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// prepare runs a command of muster without measuring it, and returns its output.
-func (o operator) prepare(line string) string {
-	out, err := program.Output(o.command(o.muster, strings.Fields(line)...))
+// prepare runs a command of muster without measuring it.
+func (o operator) prepare(line string) {
+	_, err := program.Output(o.command(o.muster, strings.Fields(line)...))
 	must(o.B, err)
-	return string(out)
 }
 
 // run measures commands of muster that succeed. What follows " # " in a line only tells it from others in the table.
