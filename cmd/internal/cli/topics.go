@@ -34,13 +34,7 @@ func runHelp(help *cobra.Command, args []string) error {
 	manual := manualOf(help.Root())
 	c, rest, err := help.Root().Find(args)
 	if err != nil || len(args) > 0 && !c.HasParent() {
-		text, err := manual.Text(args[0], strings.Join(args[1:], " "))
-		if err == nil {
-			_, err = io.WriteString(help.OutOrStdout(), text)
-		} else if matches := manual.Matches(strings.Join(args, " ")); matches != "" {
-			err = fmt.Errorf("%w\n%s", err, strings.TrimSpace(matches))
-		}
-		return err
+		return showManual(help.OutOrStdout(), manual, args)
 	}
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()
@@ -51,6 +45,22 @@ func runHelp(help *cobra.Command, args []string) error {
 	if len(rest) > 0 { // words after the name of a command
 		c.Print("\n", manual.Matches(strings.Join(args, " ")))
 	}
+	return err
+}
+
+// showManual prints the page or section that the words name. Words that name no topic are a search.
+func showManual(out io.Writer, manual topics.Manual, words []string) error {
+	text, err := manual.Text(words[0], strings.Join(words[1:], " "))
+	if err != nil {
+		text = manual.Matches(strings.Join(words, " "))
+		if text == "" {
+			return err
+		}
+		if manual.Has(strings.ToLower(words[0])) { // the topic has no such section
+			return fmt.Errorf("%w\n%s", err, strings.TrimSpace(text))
+		}
+	}
+	_, err = io.WriteString(out, text)
 	return err
 }
 
