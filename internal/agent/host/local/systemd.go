@@ -25,6 +25,8 @@ import (
 type Systemd struct {
 	mu   sync.Mutex
 	conn *dbus.Conn
+
+	reloading sync.Mutex // tasks that find the same stale file cause one reload
 }
 
 func (s *Systemd) connect(ctx context.Context) (*dbus.Conn, error) {
@@ -121,6 +123,8 @@ func (s *Systemd) enable(ctx context.Context, conn *dbus.Conn, name string) erro
 // reloadIfStale reloads all unit files if systemd has an older version of this one, or of
 // the service that a timer starts, or of their slice. A reload is not cheap: it runs every generator.
 func (s *Systemd) reloadIfStale(ctx context.Context, conn *dbus.Conn, name string) error {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
 	props, err := conn.GetUnitPropertiesContext(ctx, name)
 	if err != nil {
 		return fmt.Errorf("query systemd for %s: %w", name, err)
