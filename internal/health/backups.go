@@ -50,10 +50,14 @@ func (l *look) backups(ctx context.Context) {
 		}
 	}
 	kept := <-replicas
-	if len(own) == 0 {
+	all := query.WithReplicas(own, l.cluster.Cluster(), kept)
+	if len(own) == 0 { // the control plane that has created them is down, or was replaced
+		if i := slices.IndexFunc(all, func(b query.Backup) bool { return b.Restorable }); i >= 0 {
+			l.status.Backup = &all[i]
+		}
 		return
 	}
-	own = slices.DeleteFunc(query.WithReplicas(own, l.cluster.Cluster(), kept), query.Backup.IsReplica)
+	own = slices.DeleteFunc(all, query.Backup.IsReplica)
 	l.status.Backup = &own[0]
 	l.host(own[0].On).found(outdated(own[0].Created, now, l.cluster.Backup.Every))
 	if len(l.cluster.Backup.Copies) == 0 {

@@ -35,3 +35,11 @@ func TestStatusOfBackups(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesAReplicaOfAFormerControlPlane(t *testing.T) {
+	h := healthy()
+	h.replicas = `{"backups": [{"cluster": "demo", "restorable": true, "backup": {"name": "demo-20270108T025016Z-cp-0.backup"}}]}`
+	if st := look(t, h); st.Backup == nil || st.Backup.On != "w-1" || !st.Healthy {
+		t.Errorf("the newest backup is %+v; healthy: %t", st.Backup, st.Healthy)
+	}
+}

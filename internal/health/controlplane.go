@@ -13,9 +13,34 @@ import (
 	"github.com/muster-project/muster/inventory"
 )
 
-// controlPlane asks for the nodes and for the members of etcd, each at one host that has
-// answered already.
-func (l *look) controlPlane(ctx context.Context) {
+// askMembers begins to ask for the members of etcd. A dead member delays the answer by seconds, which must not
+// come on top of the wait for its host. The result of await is nil if no member has answered before its context ends.
+func (l *look) askMembers(ctx context.Context) (await func(context.Context) *etcd.MemberList) {
+	ctx, cancel := context.WithCancel(ctx)
+	answer := make(chan *etcd.MemberList, 1)
+	go func() {
+		defer close(answer)
+		hosts := inventory.Names(l.cluster.WithRole(inventory.Etcd))
+		if list, err := (query.Etcd{Runner: l.hosts, Hosts: hosts}).Members(ctx); err == nil {
+			answer <- &list
+		}
+	}()
+	return func(ctx context.Context) *etcd.MemberList {
+		defer cancel()
+		if len(l.answering(inventory.Etcd)) == 0 {
+			return nil
+		}
+		select {
+		case list := <-answer:
+			return list
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// controlPlane asks hosts that have answered already for the nodes, the backups and the versions of the API.
+func (l *look) controlPlane(ctx context.Context, members func(context.Context) *etcd.MemberList) {
 	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	ctx, stop := l.time.during(ctx, askingServers)
@@ -24,12 +49,7 @@ func (l *look) controlPlane(ctx context.Context) {
 	asked.Go(func() {
 		l.nodes, l.noAPI = query.Nodes(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)
 	})
-	asked.Go(func() {
-		list, err := query.Etcd{Runner: l.hosts, Hosts: l.answering(inventory.Etcd)}.Members(ctx)
-		if err == nil {
-			l.status.Etcd = &list
-		}
-	})
+	asked.Go(func() { l.status.Etcd = members(ctx) })
 	asked.Go(func() { l.backups(ctx) })
 	asked.Go(func() {
 		l.servers = query.APIVersions(ctx, l.cluster.Inventory, l.answering(inventory.ControlPlane), l.hosts)

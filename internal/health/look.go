@@ -103,12 +103,13 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	if err != nil {
 		return Status{}, err
 	}
+	awaitMembers := l.askMembers(ctx)
 	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
 	enforced := l.enforcesPolicies()
 	l.awaitsApply(units.ImageGuard())
 	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController()) && units.Volumes().Wanted(inv)
 	l.reportEarly()
-	l.controlPlane(ctx)
+	l.controlPlane(ctx, awaitMembers)
 	ctx, cancel := l.time.during(ctx, explaining)
 	defer cancel()
 	testing, stop := l.time.during(ctx, startingAlone)

@@ -59,6 +59,38 @@ func TestLookEndsAtItsDeadline(t *testing.T) {
 	}
 }
 
+// oneDead is hung with an etcd whose answer waits for a dead member.
+type oneDead struct{ hung }
+
+func (h oneDead) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	const waitForMember = 4 * time.Second
+	if host == "w-2" || !strings.HasSuffix(argv[0], "/muster-etcd") || argv[1] != "members" {
+		return h.hung.Run(ctx, host, argv...)
+	}
+	select {
+	case <-time.After(waitForMember):
+		return []byte(`{"members": [{"name": "w-2"}, {"name": "x-1", "healthy": true}, {"name": "x-2", "healthy": true}]}`), nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func TestADeadHostDoesNotHideEtcd(t *testing.T) {
+	inv, err := inventory.Parse(strings.NewReader(`{apiVersion: muster/v1, cluster: demo, kubernetes: 1.37.3, hosts: [
+		{name: w-2, address: 10.0.0.1, roles: [control-plane, etcd]},
+		{name: x-1, address: 10.0.0.2, roles: [control-plane, etcd]},
+		{name: x-2, address: 10.0.0.3, roles: [control-plane, etcd]}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		st, err := Look(t.Context(), inv, oneDead{}, Sources{Deadline: time.Now().Add(27 * time.Second)})
+		if err != nil || st.Etcd == nil || len(st.Etcd.Members) != 3 {
+			t.Errorf("the members are %+v: %v", st.Etcd, err)
+		}
+	})
+}
+
 // creating is a node whose test pod does not start in time.
 type creating struct {
 	Hosts

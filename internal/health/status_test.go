@@ -25,6 +25,7 @@ import (
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/remote"
+	"github.com/muster-project/muster/templates"
 )
 
 const file = `apiVersion: muster/v1
@@ -50,6 +51,7 @@ type hosts struct {
 	renewal     []string  // errors of their last renewal
 	broken      *step.BrokenLink
 	snapshots   string // what muster-etcd prints; empty is no backup yet
+	replicas    string // the index of w-1
 
 	mu    sync.Mutex
 	aims  map[string]diagnose.Aims
@@ -94,6 +96,8 @@ func (h *hosts) Run(_ context.Context, host string, argv ...string) ([]byte, err
 		return certificates(h.ends, h.renewal...), nil
 	case strings.HasSuffix(argv[0], "/muster-etcd") && argv[1] == "snapshots":
 		return []byte(cmp.Or(h.snapshots, "{}")), nil
+	case argv[0] == "cat" && host == "w-1" && strings.HasPrefix(argv[1], templates.ReplicaDir):
+		return []byte(h.replicas), nil
 	case argv[0] == "cat" && h.report != "":
 		return []byte(h.report), nil
 	}
