@@ -62,6 +62,7 @@ func TestHelpShowsTheManual(t *testing.T) {
 		{"help images remove", "Usage:", "remove-guide", exit.OK},
 		{"help uninstall", "`muster reset` uninstalls", "Undo the last run", exit.OK},
 		{"help High Availability", "Three servers", "unknown", exit.OK},
+		{"help high-availability", "control planes with etcd: 3 how many can fail", "unknown", exit.OK},
 		{"help node pool", "Create a pool", "unknown", exit.OK},
 		{"help selinux", "SELinux stays enforcing", "AppArmor", exit.OK},
 		{"help longhorn", "match best: muster help ", "unknown", exit.OK},

@@ -65,11 +65,13 @@ func synonyms() map[string]string {
 		"disaster-recovery.md":                         {"dr", "quorum", "recover", "recovery"},
 		"disaster-recovery.md#a-standby-site":          {"failover", "standby-guide", "standby-site"},
 		"high-availability.md":                         {"ha", "multi-master"},
+		"high-availability.md#swap-a-server":           {"retire"},
+		"requirements.md#host-keys":                    {"known_hosts", "non-interactive"},
 		"high-availability.md#one-address-for-the-api": {"vip"},
 		"import.md":                                       {"migrate", "migration"},
-		"maintenance.md#add-or-remove-a-worker":           {"add-node", "join-guide", "remove-guide", "remove-node"},
+		"maintenance.md#add-or-remove-a-worker":           {"add-node", "decommission", "join-guide", "remove-guide", "remove-node"},
 		"maintenance.md#drain-a-host-for-maintenance":     {"cordon", "drain"},
-		"maintenance.md#replacing-a-host":                 {"replace-guide"},
+		"maintenance.md#replacing-a-host":                 {"reinstall", "replace-guide"},
 		"maintenance.md#upgrades-of-the-operating-system": {"reboot", "rolling-guide"},
 		"manifests.md":                                    {"helm", "kustomize"},
 		"monitoring.md":                                   {"metrics", "prometheus"},
@@ -85,7 +87,7 @@ func synonyms() map[string]string {
 		"security.md#through-an-identity-provider":        {"oidc", "sso"},
 		"upgrade.md":                                      {"update", "upgrades"},
 		"upgrade.md#roll-back-an-upgrade":                 {"downgrade", "rollback-guide"},
-		"volumes.md":                                      {"database", "databases", "pvc", "storage", "volume"},
+		"volumes.md":                                      {"database", "databases", "persistent-volume", "pvc", "storage", "volume"},
 	} {
 		for _, word := range words {
 			places[word] = place

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -82,17 +83,21 @@ func (p page) table(t *extension.Table, indent string) string {
 	var out strings.Builder
 	for _, row := range rows[1:] {
 		cells := children(row)
-		out.WriteString(fold(indent+"  ", p.inline(cells[0])))
-		for i, cell := range cells[1:] {
-			head, text := p.inline(heads[i+1]), p.inline(cell)
-			if len(heads) > 2 && head != "" && text != "" {
+		margin := indent + "  "
+		for i, cell := range cells {
+			head, text := p.inline(heads[i]), p.inline(cell)
+			if head != "" && text != "" && (i > 0 && len(heads) > 2 || beginsWithNumber.MatchString(text)) {
 				text = head + ": " + text
 			}
-			out.WriteString(fold(indent+"      ", text))
+			out.WriteString(fold(margin, text))
+			margin = indent + "      "
 		}
 	}
 	return out.String()
 }
+
+// beginsWithNumber matches a cell that means nothing without the heading of its column.
+var beginsWithNumber = regexp.MustCompile(`^[\d,]+( |$)`)
 
 func (p page) inline(parent ast.Node) string {
 	var out strings.Builder
