@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/muster-project/muster/internal/pki"
+	"github.com/muster-project/muster/internal/text/nearest"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
 	"github.com/muster-project/muster/plan"
@@ -72,8 +73,12 @@ func (c *Cluster) withFormerHost(ctx context.Context, s State, name string) (*Cl
 	}
 	old, listed := former.Host(name)
 	if !listed {
-		return nil, &RefusedError{name, fmt.Sprintf("is not in the inventory that was applied last: if it is still in the cluster, "+
-			"add its entry with the role worker, and run `muster remove %s`", name)}
+		next := fmt.Sprintf("if it is still in the cluster, add its entry with the role worker, and run `muster remove %s`", name)
+		_, isNode := s.Nodes[name]
+		if near := nearest.One(name, former.Names()); near != "" && !isNode {
+			next = "did you mean " + near + "?"
+		}
+		return nil, &RefusedError{name, "is not in the inventory that was applied last: " + next}
 	}
 	both := *c
 	both.Source = text

@@ -43,7 +43,7 @@ func TestASwapContinuesAfterEachInterruption(t *testing.T) {
 		})
 		return err
 	}
-	for old, want := range map[string]string{"cp-2": "is still in the inventory", "cp-9": "is not in the inventory that was applied last"} {
+	for old, want := range map[string]string{"cp-2": "is still in the inventory", "cp3": "did you mean cp-3?", "unknown": "is not in the inventory that was applied last"} {
 		if err := swap(t.Context(), old); !strings.Contains(fmt.Sprint(err), want) {
 			t.Fatalf("%s: got %v, want %q", old, err, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -20,7 +21,7 @@ func tooSmall(s subject) string {
 		found = append(found, fmt.Sprintf("%d MiB where %d hosts need %d", s.facts.MemoryMiB, hosts, want))
 	}
 	if want := 2 + hosts/150; s.facts.CPUs < want {
-		found = append(found, fmt.Sprintf("%d CPUs where %d hosts need %d", s.facts.CPUs, hosts, want))
+		found = append(found, fmt.Sprintf("%s where %d hosts need %d", prose.Plural(s.facts.CPUs, "CPU"), hosts, want))
 	}
 	return strings.Join(found, "; ")
 }

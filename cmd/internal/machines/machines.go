@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/remote"
 )
 
@@ -128,7 +129,7 @@ func (m Machine) String() string {
 		parts = append(parts, m.Processor)
 	}
 	if m.CPUs > 0 {
-		parts = append(parts, fmt.Sprintf("%d CPUs", m.CPUs))
+		parts = append(parts, prose.Plural(m.CPUs, "CPU"))
 	}
 	if m.Memory > 0 {
 		parts = append(parts, fmt.Sprintf("%.1f GiB", float64(m.Memory)/1024))

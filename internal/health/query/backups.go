@@ -52,7 +52,7 @@ func Snapshots(ctx context.Context, r Runner, host string) (backup.Snapshots, er
 	var found backup.Snapshots
 	out, err := r.Run(ctx, host, templates.BinDir+"/muster-etcd", "snapshots", "-o", "json")
 	if exit := new(remote.ExitError); errors.As(err, &exit) && exit.Code == CommandNotFound {
-		err = errors.New("muster-etcd is not installed: if the host has lost its disk, `muster help emergencies` says how to replace or restore it")
+		err = errors.New("muster-etcd is not installed: if the host has lost its disk, run `muster replace HOST`, or for the only control plane `muster restore FILE`")
 	}
 	if err != nil {
 		return found, &hostconn.HostError{Host: host, Err: fmt.Errorf("list its backups: %w", err)}

@@ -47,7 +47,7 @@ var checked = struct {
 func Read(ctx context.Context, path string) (*Archive, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("read an archive of images: %w; `muster images save` creates one", err)
+		return nil, fmt.Errorf("read an archive of images: %w: correct the path, or create the archive with `muster images save`", err)
 	}
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file: pack the directory of an OCI layout with tar", path)

@@ -228,7 +228,7 @@ func download(ctx context.Context, c *session.Session, b cluster.Backup, dir str
 	} else {
 		c.Warn(cmp.Or(b.KeyWarning(keys), "the backup cannot be restored from here: "+saved.Untested))
 	}
-	return c.Resultf("saved %s; `muster restore %s` restores it", saved.Path, cmdline.Quote(saved.Path))
+	return c.Resultf("saved %s; `muster restore %s` restores the whole cluster, or with --namespace one namespace", saved.Path, cmdline.Quote(saved.Path))
 }
 
 // readKeys returns the named private keys or the default ones, and the SSH keys of the inventory.

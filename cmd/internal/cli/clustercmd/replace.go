@@ -48,10 +48,14 @@ func (o *replaceOptions) run(ctx context.Context, c *session.Session, hosts []st
 		return o.swap(ctx, c, hosts[0])
 	}
 	err := c.Report(c.Replace(ctx, cluster.Replace{Host: hosts[0], Ignore: o.Ignore, DeleteLocalData: o.drain.DeleteLocalData}))
-	if err == nil && !o.DryRun && o.drain.DeleteLocalData {
+	if err != nil || o.DryRun {
+		return err
+	}
+	c.Say("the new machine has replaced %s in cluster %s", hosts[0], c.Inventory.Cluster)
+	if o.drain.DeleteLocalData {
 		console.PrintFolded(c.Err, "next: `muster apply` creates new volumes for add-ons that had theirs on the old machine")
 	}
-	return err
+	return nil
 }
 
 func (o *replaceOptions) swap(ctx context.Context, c *session.Session, old string) error {

@@ -56,7 +56,7 @@ func ask(ctx context.Context, question string, read func(*os.File) ([]byte, erro
 	}
 	tty, err := os.OpenFile(terminalPath, os.O_RDWR, 0)
 	if err != nil {
-		return nil, errors.New("muster has to ask a question: run the command in a terminal")
+		return nil, fmt.Errorf("cannot ask %q without a terminal: run the command in one", strings.TrimRight(question, ": "))
 	}
 	before, err := term.GetState(int(tty.Fd()))
 	if err != nil {
