@@ -47,7 +47,7 @@ func measure(ctx context.Context, c *labcluster.Cluster, rounds int) (r results,
 		r.apply = append(r.apply, timed(muster("apply")))
 		r.status = append(r.status, timed(muster("status")))
 		if err == nil {
-			err = c.Configure(fmt.Sprintf("sysctl: {vm.swappiness: %d}", round%2+1), "")
+			err = c.Configure(fmt.Sprintf("sysctl: {vm.swappiness: %d}", round+1), "") // an earlier value would count as an outdated inventory
 		}
 		r.gate = append(r.gate, (timed(muster("apply"))-r.apply[round])/time.Duration(len(hosts)))
 	}
