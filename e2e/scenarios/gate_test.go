@@ -173,7 +173,8 @@ func (c *campaign) fullWitness(t *testing.T) {
 		c.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "pod/last-"+node)
 	}
 	c.edit(t, "- name: w-2\n", "- name: w-2\n    kubelet: {maxPods: 1}\n")
-	c.exits(t, 5, "w-2: rolled back, and works again", "apply")
+	c.exits(t, 2, "error: pod-room", "apply")
+	c.exits(t, 5, "w-2: rolled back, and works again", "apply", "--ignore", "pod-room")
 }
 
 // invalidAtBoot has files that no running service reads.
