@@ -4,7 +4,6 @@ package diagnose
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -43,12 +42,11 @@ func About(subject string, code fault.Code, says string, evidence ...string) *Fi
 	return f
 }
 
-// Failing is the finding that an active unit does not do its job. Its evidence is the errors that the unit has just logged.
-func Failing(ctx context.Context, on *host.Host, unit string, err error) *Finding {
+// LoggedErrors returns the errors that a unit has just logged.
+func LoggedErrors(ctx context.Context, on *host.Host, unit string) []string {
 	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
 	out, _ := on.Exec.Run(ctx, nil, "journalctl", "-u", unit, "--since=-2min", "-n", "200", "-o", "cat", "--no-pager") // the finding stands without it
 	lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !bad.MatchString(line) })
-	log := last(strings.Join(lines, "\n"), strings.TrimSuffix(unit, ".service"))
-	return About(unit, fault.ServiceFails, fmt.Sprintf("%s is active, but %v", unit, err), log...)
+	return last(strings.Join(lines, "\n"), strings.TrimSuffix(unit, ".service"))
 }

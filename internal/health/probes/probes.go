@@ -40,7 +40,7 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 	findings := make([]*diagnose.Finding, len(present))
 	var all sync.WaitGroup
 	for i, s := range present {
-		all.Go(func() { findings[i] = probeUnit(ctx, probing, h, s.Unit) })
+		all.Go(func() { findings[i] = probeUnit(probing, h, s.Unit) })
 	}
 	results := diagnose.Probes{"disks": disks(h, present), "conntrack": conntrack(h), "upstream": upstream(h)}
 	if stray, err := hoststep.StrayPods(h); err == nil {
@@ -55,9 +55,7 @@ func Run(ctx context.Context, h *host.Host) diagnose.Probes {
 	all.Wait()
 	if slices.ContainsFunc(findings, func(f *diagnose.Finding) bool { return f != nil && f.Fault != fault.UnitDown }) {
 		for i, s := range present {
-			if f := findings[i]; f == nil || f.Fault != fault.UnitFrozen { // whose queue of connections may be full
-				all.Go(func() { findings[i] = cmp.Or(blocked(ctx, h, s), f) })
-			}
+			all.Go(func() { findings[i] = explain(ctx, h, s, findings[i]) })
 		}
 		all.Wait()
 	}
@@ -90,9 +88,8 @@ func StartAtBoot(ctx context.Context, h *host.Host) bool {
 	return true
 }
 
-// probeUnit ends the probe with probing, and reads its evidence with ctx.
-func probeUnit(ctx, probing context.Context, h *host.Host, unit string) *diagnose.Finding {
-	limited, cancel := context.WithTimeout(probing, timeout)
+func probeUnit(ctx context.Context, h *host.Host, unit string) *diagnose.Finding {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if f := cmp.Or(diagnose.Unit(limited, h, unit), frozen(h, unit)); f != nil {
 		return f
@@ -105,7 +102,22 @@ func probeUnit(ctx, probing context.Context, h *host.Host, unit string) *diagnos
 	if j.fault != "" {
 		return diagnose.About(unit, j.fault, j.failure+": "+diagnose.Reason(err))
 	}
-	return diagnose.Failing(ctx, h, unit, fmt.Errorf("%s: %s", j.failure, diagnose.Reason(err)))
+	return diagnose.About(unit, fault.ServiceFails, fmt.Sprintf("%s is active, but %s: %s", unit, j.failure, diagnose.Reason(err)))
+}
+
+// explain returns a blocked port of a service, or else its finding, which may be nil, with the errors in its log. The time
+// after a probe's timeout is enough for only one of them, so it looks for both at once.
+func explain(ctx context.Context, h *host.Host, s units.Service, f *diagnose.Finding) *diagnose.Finding {
+	if f != nil && f.Fault == fault.UnitFrozen { // whose queue of connections may be full
+		return f
+	}
+	var reading sync.WaitGroup
+	if f != nil && f.Fault == fault.ServiceFails {
+		reading.Go(func() { f.Evidence = diagnose.LoggedErrors(ctx, h, s.Unit) })
+	}
+	port := blocked(ctx, h, s)
+	reading.Wait()
+	return cmp.Or(port, f)
 }
 
 // retryPeriod returns how long a probe that fails at once is repeated. A service that has just started needs time to listen.

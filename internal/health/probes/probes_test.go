@@ -3,14 +3,21 @@
 package probes
 
 import (
+	"context"
 	"errors"
+	"io"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/health/fault"
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/units"
 	"github.com/muster-project/muster/templates"
 )
@@ -58,4 +65,41 @@ func TestCoreDNSWithFormerNameServers(t *testing.T) {
 			t.Errorf("%+v: %v", c, f)
 		}
 	}
+}
+
+// deaf is a host on which no connection is answered, and journalctl takes a second.
+type deaf struct {
+	host.Network
+	host.Units
+}
+
+func (deaf) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (deaf) State(context.Context, string) (host.UnitState, error) {
+	return host.UnitState{Active: true}, nil
+}
+
+func (deaf) Run(context.Context, io.Reader, ...string) ([]byte, error) {
+	time.Sleep(time.Second)
+	return nil, nil
+}
+
+func (deaf) Call(ctx context.Context, _ kube.Credentials, _ kube.Call) ([]byte, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestASlowLogLeavesTimeToFindABlockedPort(t *testing.T) {
+	h := hostWith(t, map[string]string{templates.UnitDir + "/" + templates.APIServerService: ""})
+	h.Network, h.Units, h.Exec, h.API, h.Now = deaf{}, deaf{}, deaf{}, deaf{}, time.Now
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		if f := Run(ctx, h)[templates.APIServerService]; f == nil || f.Fault != fault.PortBlocked {
+			t.Errorf("found %+v", f)
+		}
+	})
 }
