@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -100,7 +101,7 @@ func harmfulChanges() []harmfulChange {
 	return all
 }
 
-// harm applies a change. It may reach one worker, and the judge has to pass afterwards with no repair by hand.
+// harm applies a change. In each run it may reach one worker, and the judge has to pass afterwards with no repair by hand.
 func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	if change.dropIn != "" {
 		change.yaml = fmt.Sprintf("containerd: {dropIns: [%q]}", c.fileWith(t, "version = 3\n"+change.dropIn+"\n"))
@@ -126,6 +127,9 @@ func (c *campaign) harm(t *testing.T, change harmfulChange) {
 	defer c.muster(t, "apply", "--yes")
 
 	reached := slices.DeleteFunc(workers, func(w string) bool {
+		if change.first != nil && regexp.MustCompile(`(?m)^ .*\b`+w+`\b.*: not changed$`).MatchString(r.stderr) {
+			return true // each run begins with the worker that is ready first, so the two may differ
+		}
 		return c.on(t, w, "find /etc /root/.ssh /var/lib/kubelet/config.yaml -newer /run/before-change") == ""
 	})
 	if r.code != 0 && len(reached) > 1 && change.state.name != fullNode { // which admits no test pod, and so is of another kind
