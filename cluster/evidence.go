@@ -28,14 +28,8 @@ import (
 
 // review returns the judgement of a cluster that has been observed; see health.Review. compared may be nil.
 func (c *Cluster) review(ctx context.Context, s State, compared *comparison) []Issue {
-	from := health.Sources{Differences: c.differences}
-	if compared != nil {
-		from.Differences = func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
-			return c.explain(ctx, hosts, *compared)
-		}
-	}
 	seen := health.Observed{Facts: s.Facts, NoAPI: s.NoNodes, Members: s.Members, Compared: compared != nil}
-	return health.Review(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, seen, from)
+	return health.Review(ctx, c.Inventory, query.ReadOnly{Pool: c.Pool}, seen, c.sources(compared))
 }
 
 // comparison has the state that Cluster.compare was given, and its results.
@@ -45,10 +39,24 @@ type comparison struct {
 	err   error
 }
 
-// differences is health.Sources.Differences. It only adds explanations, so what cannot be compared is left out.
-func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
+// sources returns those for one look at the cluster, which is compared with its inventory at most once. compared may be nil.
+func (c *Cluster) sources(compared *comparison) health.Sources {
+	compare := func(ctx context.Context) {
+		if compared == nil {
+			compared = new(c.compareQuietly(ctx))
+		}
+	}
+	differences := func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
+		compare(ctx)
+		return c.explain(ctx, hosts, *compared)
+	}
+	return health.Sources{Compare: compare, Differences: differences, Objects: c.objects}
+}
+
+// compareQuietly only adds explanations, so what cannot be compared is left out.
+func (c *Cluster) compareQuietly(ctx context.Context) comparison {
 	if c.retired != nil || !c.canPlan() {
-		return c.explain(ctx, hosts, comparison{})
+		return comparison{}
 	}
 	quiet := c.leavingOut(anyFailure)
 	quiet.Options.Events = func(Event) {}
@@ -58,7 +66,7 @@ func (c *Cluster) differences(ctx context.Context, hosts []string) map[string][]
 	for host, steps := range d.Drifted {
 		d.Drifted[host] = slices.DeleteFunc(steps, func(text string) bool { return isA[manifeststep.ManifestsAccepted](d.steps[text]) })
 	}
-	return c.explain(ctx, hosts, comparison{s, d, err})
+	return comparison{s, d, err}
 }
 
 // explain returns the findings about a comparison with the inventory, and about failed runs on the named hosts.

@@ -78,7 +78,8 @@ func (c *Cluster) status(ctx context.Context, deadline time.Time) (Status, error
 	awaitHosts(ctx, c.Inventory.Names(), c.link, func(ctx context.Context, host string) error { return pool.Reach(ctx, []string{host}) })
 	defer c.watch("testing %s", c.Inventory.Names)()
 	hosts := query.ReadOnly{Pool: c.Pool}
-	from := health.Sources{Differences: c.differences, Objects: c.objects, Deadline: deadline}
+	from := c.sources(nil)
+	from.Deadline = deadline
 	from.Early = func(host string, f diagnose.Finding) {
 		c.emit(EventProgress, "found so far: "+host+": "+f.Says)
 	}

@@ -66,6 +66,13 @@ func (l *look) findObjects(ctx context.Context) {
 	}
 }
 
+// compareIfEdited runs beside the test pods. If they wait for their timeouts, no time may be left after them.
+func (l *look) compareIfEdited(ctx context.Context) {
+	if l.sources.Compare != nil && slices.ContainsFunc(l.examined, func(e diagnose.Examination) bool { return e.Edited }) {
+		l.sources.Compare(ctx)
+	}
+}
+
 // addChecks adds what would stop an install or the pods' traffic. The other warnings of preflight are advice.
 func (l *look) addChecks() {
 	counts := map[string]bool{"forwarding": true}

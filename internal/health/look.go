@@ -39,6 +39,8 @@ type Hosts interface {
 type Sources struct {
 	// Differences returns findings about drift, and about failed runs on the named hosts. It may be nil.
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
+	// Compare does the slow part of Differences in advance. It may be nil.
+	Compare func(ctx context.Context)
 	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
 	Objects func(map[string]facts.Facts) []string
 	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests then
@@ -123,6 +125,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	others.Go(func() {
 		l.readFacts(testing, installed)
 		l.findObjects(testing)
+		l.compareIfEdited(testing)
 	})
 	var cutOff []placedFinding
 	control := l.answering(inventory.ControlPlane)
@@ -271,21 +274,25 @@ const HoldTime = time.Second
 
 // why has a control plane look for the first broken link to a condition, once for
 // the cluster: CoreDNS runs on some node, and its log says more than that a pod got
-// no answer.
-func (l *look) why(ctx context.Context, c step.Condition) {
+// no answer. It returns that control plane if the condition holds there, and otherwise nil.
+func (l *look) why(ctx context.Context, c step.Condition) *Host {
 	ctx, cancel := context.WithTimeout(ctx, query.PodTimeout)
 	defer cancel()
 	i := slices.IndexFunc(l.status.Hosts, func(h Host) bool {
 		return h.Asked && !h.Bare() && slices.Contains(h.Roles, string(inventory.ControlPlane))
 	})
 	if i < 0 {
-		return // there is nothing that could be broken, or no host that can be asked
+		return nil // there is nothing that could be broken, or no host that can be asked
 	}
 	event, err := l.hosts.Await(ctx, l.status.Hosts[i].Name, c)
-	if err != nil || event == nil {
-		return // it cannot be asked, which is said already, or it holds there
+	if err != nil {
+		return nil // it cannot be asked, which is said already
+	}
+	if event == nil {
+		return &l.status.Hosts[i]
 	}
 	l.status.Hosts[i].found(diagnose.OfEvent(*event))
+	return nil
 }
 
 // explain looks for the causes of what hosts cannot tell by themselves.
@@ -297,7 +304,22 @@ func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
 	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
 		l.why(ctx, apistep.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 	}
-	if slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-		l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
+	l.explainDNS(ctx, aims)
+}
+
+// explainDNS looks for the cause if a test pod has found no name.
+func (l *look) explainDNS(ctx context.Context, aims diagnose.Aims) {
+	somePod := func(resolves bool) bool {
+		return slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && h.Pod.DNS == resolves })
 	}
+	if !somePod(false) {
+		return
+	}
+	host := l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
+	if host == nil || somePod(true) {
+		return
+	}
+	// The host may have asked a replica on its own node, which no policy forbids.
+	policies, _ := diagnose.SystemPolicies(query.FromAny(ctx, l.cluster.Inventory, []string{host.Name}, l.hosts)) // the pods' findings stand without them
+	host.found(policies.BlockingDNS())
 }

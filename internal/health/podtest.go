@@ -12,7 +12,6 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/poll"
-	"github.com/muster-project/muster/internal/step/apistep"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 )
@@ -74,9 +73,7 @@ func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Befor
 			return true, nil
 		}
 		if time.Since(begun) >= t.Timeout {
-			if slices.ContainsFunc(failed.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && !h.Pod.DNS }) {
-				l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
-			}
+			l.explainDNS(ctx, aims)
 			result, failed = l.result()
 			return true, nil
 		}

@@ -50,6 +50,7 @@ type hosts struct {
 	ends        time.Time // the certificates of w-1; zero is in a year
 	renewal     []string  // errors of their last renewal
 	broken      *step.BrokenLink
+	policies    string // of kube-system, which keep pods from DNS
 	snapshots   string // what muster-etcd prints; empty is no backup yet
 	replicas    string // the index of w-1
 
@@ -82,6 +83,8 @@ func (h *hosts) Run(_ context.Context, host string, argv ...string) ([]byte, err
 		return []byte(strings.Join(states, "\n")), nil
 	case argv[len(argv)-1] == "/version" && h.nodes != "":
 		return []byte(`{"gitVersion": "v1.36.3"}`), nil
+	case strings.Contains(argv[len(argv)-1], "/networkpolicies"):
+		return []byte(`{"items": [` + h.policies + `]}`), nil
 	case strings.HasSuffix(argv[0], "/kubectl"):
 		if h.nodes == "" {
 			return nil, errors.New("connection refused")
@@ -142,7 +145,7 @@ func (h *hosts) PodReaches(_ context.Context, host string, aims diagnose.Aims) (
 	}
 	h.aims[host] = aims
 	lost := h.lost[host]
-	return diagnose.Reached{Pods: len(aims.Pods) - len(lost), API: true, DNS: h.broken == nil, Findings: lost}, nil
+	return diagnose.Reached{Pods: len(aims.Pods) - len(lost), API: true, DNS: h.broken == nil && h.policies == "", Findings: lost}, nil
 }
 
 func (h *hosts) EndPod(_ context.Context, host string) error {
@@ -240,6 +243,7 @@ func TestUnhealthy(t *testing.T) {
 		"pods apart": {spoil: func(h *hosts) {
 			h.lost = map[string][]diagnose.Finding{"w-1": {*diagnose.Apart("cp-1", netip.Addr{}, errors.New("no answer"), "")}}
 		}, host: "w-1", says: "does not reach pods of cp-1"},
+		"a policy":     {spoil: func(h *hosts) { h.policies = `{"metadata": {"name": "deny"}}` }, host: "cp-1", says: "CoreDNS answers this host, and no pod"},
 		"no names":     {spoil: func(h *hosts) { h.broken = &step.BrokenLink{Link: "DNS", Says: "it asks itself"} }, host: "cp-1", says: "it asks itself"},
 		"no API":       {spoil: func(h *hosts) { h.nodes = "" }, host: "cp-1", says: "connection refused"},
 		"disk full":    {spoil: func(h *hosts) { h.nodes = node("", `{"type": "DiskPressure", "status": "True", "message": "disk"}`) }, host: "w-1", says: "DiskPressure"},

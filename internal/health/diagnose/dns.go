@@ -3,6 +3,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -33,12 +34,8 @@ func (h prober) servers(c apistep.Resolves) link {
 				continue
 			}
 			if err := netprobe.Lookup(ctx, (&net.Dialer{}).DialContext, netip.AddrPortFrom(ip, dnsPort), c.Name); err != nil {
-				selecting := policies.Selecting(p.Metadata.Labels)
 				says := fmt.Sprintf("%s on %s does not answer this host at %s: %s", p.Metadata.Name, p.Spec.NodeName, ip, reason(ctx, err))
-				if len(selecting) > 0 {
-					return found(fault.DNSPolicy, says, "NetworkPolicies that select it: "+strings.Join(selecting, ", "))
-				}
-				return found(fault.DNSPod, says)
+				return cmp.Or(policies.blocking(p.Metadata.Labels, says), found(fault.DNSPod, says))
 			}
 		}
 		return nil
@@ -54,4 +51,18 @@ func (h prober) service(c apistep.Resolves) link {
 		}
 		return nil
 	}
+}
+
+// BlockingDNS returns the finding for CoreDNS that answers a host and no pod, or nil if no policy selects it.
+func (all Policies) BlockingDNS() *Finding {
+	return all.blocking(map[string]string{"k8s-app": "kube-dns"}, "CoreDNS answers this host, and no pod")
+}
+
+// blocking returns nil if no policy selects a pod of CoreDNS with these labels.
+func (all Policies) blocking(labels map[string]string, says string) *Finding {
+	selecting := all.Selecting(labels)
+	if len(selecting) == 0 {
+		return nil
+	}
+	return found(fault.DNSPolicy, says, "NetworkPolicies that select it: "+strings.Join(selecting, ", "))
 }
