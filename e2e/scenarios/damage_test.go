@@ -181,9 +181,16 @@ func knownDamages() []damage {
 		on("cp-1", damage{name: "backups emptied", inject: "truncate -s 0 /var/lib/muster-backup/*.backup"}, "cannot be restored"),
 		on("w-2", damage{name: "forwarding dropped", inject: "iptables -P FORWARD DROP", release: "iptables -P FORWARD ACCEPT", advice: "FORWARD"}, "check forwarding"),
 		on("cp-1", damage{name: "CoreDNS deleted", inject: kubectlOnHost("-n kube-system delete deployment/coredns service/kube-dns")}, "deployments/coredns"),
-		on("w-1", damage{
+		on("cp-1", damage{
 			name: "DNS address taken", release: "ip link delete nodelocaldns; true", advice: "remove the address",
-			inject: "ip link add nodelocaldns up type dummy && ip address add 10.96.0.10/32 dev nodelocaldns",
+			// A replica on the same node would still answer the host.
+			inject: strings.Join([]string{
+				kubectlOnHost("cordon cp-1"),
+				kubectlOnHost("-n kube-system delete pods -l k8s-app=kube-dns --field-selector spec.nodeName=cp-1"),
+				kubectlOnHost("-n kube-system rollout status deployment/coredns"),
+				kubectlOnHost("uncordon cp-1"),
+				"ip link add nodelocaldns up type dummy && ip address add 10.96.0.10/32 dev nodelocaldns",
+			}, " && "),
 		}, "nodelocaldns has this address"),
 		on("w-2", damage{
 			name: "routes hidden", release: "ip route flush type blackhole", advice: "remove what hides",
