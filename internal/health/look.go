@@ -304,19 +304,19 @@ func (l *look) explain(ctx context.Context, aims diagnose.Aims) {
 	if l.cluster.OwnEvents() { // the API serves without them, and their service runs without a server
 		l.why(ctx, apistep.Ready{As: l.cluster.AsAdmin(), Path: "/readyz", Timeout: HoldTime})
 	}
-	l.explainDNS(ctx, aims)
+	l.explainDNS(ctx, aims, l.status.Hosts)
 }
 
-// explainDNS looks for the cause if a test pod has found no name.
-func (l *look) explainDNS(ctx context.Context, aims diagnose.Aims) {
-	somePod := func(resolves bool) bool {
-		return slices.ContainsFunc(l.status.Hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && h.Pod.DNS == resolves })
+// explainDNS looks for the cause if the test pod of one of the suspects has found no name.
+func (l *look) explainDNS(ctx context.Context, aims diagnose.Aims, suspects []Host) {
+	somePod := func(hosts []Host, resolves bool) bool {
+		return slices.ContainsFunc(hosts, func(h Host) bool { return h.Pod != nil && h.Pod.Starts && h.Pod.DNS == resolves })
 	}
-	if !somePod(false) {
+	if !somePod(suspects, false) {
 		return
 	}
 	host := l.why(ctx, apistep.Resolves{As: l.cluster.AsAdmin(), Server: aims.DNS[0], Name: aims.Name, Timeout: HoldTime})
-	if host == nil || somePod(true) {
+	if host == nil || somePod(l.status.Hosts, true) {
 		return
 	}
 	// The host may have asked a replica on its own node, which no policy forbids.

@@ -73,7 +73,7 @@ func TestPods(ctx context.Context, inv inventory.Inventory, hosts Hosts, s Befor
 			return true, nil
 		}
 		if time.Since(begun) >= t.Timeout {
-			l.explainDNS(ctx, aims)
+			l.explainDNS(ctx, aims, failed.Hosts) // the pod of an untested control plane has made no lookup
 			result, failed = l.result()
 			return true, nil
 		}
