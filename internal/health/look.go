@@ -135,10 +135,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.registered()
 	l.explainControlPlane()
 	l.explainKubelets(unreached)
-	var members []etcd.Member
-	if l.status.Etcd != nil {
-		members = l.status.Etcd.Members
-	}
+	members := l.members()
 	l.status.Unlisted = query.Unlisted(inv, l.nodes, members)
 	l.addProbes()
 	l.explain(ctx, aims)
@@ -158,6 +155,14 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 		return Status{}, context.Cause(ctx)
 	}
 	return l.status.Only(nil), nil
+}
+
+// members returns the members of etcd, or nil if they are unknown.
+func (l *look) members() []etcd.Member {
+	if l.status.Etcd == nil {
+		return nil
+	}
+	return l.status.Etcd.Members
 }
 
 func (l *look) each(do func(i int, h *Host)) {
