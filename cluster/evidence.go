@@ -39,18 +39,20 @@ type comparison struct {
 	err   error
 }
 
-// sources returns those for one look at the cluster, which is compared with its inventory at most once. compared may be nil.
+// sources returns those for one look at the cluster, which keep the first complete comparison with the inventory. compared may be nil.
 func (c *Cluster) sources(compared *comparison) health.Sources {
-	compare := func(ctx context.Context) {
-		if compared == nil {
-			compared = new(c.compareQuietly(ctx))
-		}
-	}
 	differences := func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding {
-		compare(ctx)
-		return c.explain(ctx, hosts, *compared)
+		found := c.failedRuns(ctx, union(hosts, c.Inventory.ControlPlanes())) // first, as the comparison may use up the time
+		if compared != nil {
+			return c.explain(found, hosts, *compared)
+		}
+		now := c.compareQuietly(ctx)
+		if ctx.Err() == nil {
+			compared = &now
+		}
+		return c.explain(found, hosts, now)
 	}
-	return health.Sources{Compare: compare, Differences: differences, Objects: c.objects}
+	return health.Sources{Differences: differences, Objects: c.objects}
 }
 
 // compareQuietly only adds explanations, so what cannot be compared is left out.
@@ -69,9 +71,8 @@ func (c *Cluster) compareQuietly(ctx context.Context) comparison {
 	return comparison{s, d, err}
 }
 
-// explain returns the findings about a comparison with the inventory, and about failed runs on the named hosts.
-func (c *Cluster) explain(ctx context.Context, hosts []string, compared comparison) map[string][]*diagnose.Finding {
-	found := c.failedRuns(ctx, union(hosts, c.Inventory.ControlPlanes()))
+// explain adds the findings about a comparison with the inventory to found, and returns it. hosts are the suspects.
+func (c *Cluster) explain(found map[string][]*diagnose.Finding, hosts []string, compared comparison) map[string][]*diagnose.Finding {
 	s, d, err := compared.state, compared.drift, compared.err
 	if host, f := s.lostKeysFinding(c.Inventory); f != nil {
 		found[host] = append(found[host], f)

@@ -66,12 +66,21 @@ func (l *look) findObjects(ctx context.Context) {
 	}
 }
 
-// compareIfEdited runs beside the test pods. If they wait for their timeouts, no time may be left after them.
-func (l *look) compareIfEdited(ctx context.Context) {
-	if l.sources.Compare != nil && slices.ContainsFunc(l.examined, func(e diagnose.Examination) bool { return e.Edited }) {
-		l.sources.Compare(ctx)
+// compareEarly runs beside the test pods. If they wait for their timeouts, no time may be left after them.
+func (l *look) compareEarly(ctx context.Context) {
+	var hosts []string
+	for i := range l.status.Hosts {
+		if l.differs(i) {
+			hosts = append(hosts, l.status.Hosts[i].Name)
+		}
+	}
+	if len(hosts) > 0 && l.sources.Differences != nil {
+		l.differences = l.sources.Differences(ctx, hosts)
 	}
 }
+
+// differs reports whether a host has shown by itself that it is not as its last run has left it.
+func (l *look) differs(i int) bool { return l.examined[i].Edited || len(l.status.Hosts[i].Units) > 0 }
 
 // addChecks adds what would stop an install or the pods' traffic. The other warnings of preflight are advice.
 func (l *look) addChecks() {
@@ -180,7 +189,7 @@ func (l *look) addDifferences(ctx context.Context) bool {
 	}
 	var hosts []string
 	for i, h := range l.status.Hosts {
-		if l.examined[i].Edited || len(h.Units) > 0 || slices.ContainsFunc(h.Findings, unexplained) {
+		if l.differs(i) || slices.ContainsFunc(h.Findings, unexplained) {
 			hosts = append(hosts, h.Name)
 		}
 	}
@@ -191,7 +200,7 @@ func (l *look) addDifferences(ctx context.Context) bool {
 	defer cancel()
 	found := l.sources.Differences(ctx, hosts)
 	for i, h := range l.status.Hosts {
-		for _, f := range found[h.Name] {
+		for _, f := range slices.Concat(l.differences[h.Name], found[h.Name]) {
 			if !h.Bare() && !h.has(fault.OtherRelease) {
 				l.status.Hosts[i].found(f)
 			}

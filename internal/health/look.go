@@ -13,7 +13,6 @@ import (
 	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/daemon/balancer"
 	"github.com/muster-project/muster/internal/daemon/etcd"
-	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/fault"
@@ -37,10 +36,8 @@ type Hosts interface {
 
 // Sources are the evidence that only the workflows can provide.
 type Sources struct {
-	// Differences returns findings about drift, and about failed runs on the named hosts. It may be nil.
+	// Differences returns findings about drift, and about failed runs on the named hosts. A second call is quick. It may be nil.
 	Differences func(ctx context.Context, hosts []string) map[string][]*diagnose.Finding
-	// Compare does the slow part of Differences in advance. It may be nil.
-	Compare func(ctx context.Context)
 	// Objects returns the paths of the objects that the control plane and CoreDNS need. It may be nil.
 	Objects func(map[string]facts.Facts) []string
 	// Early gets the likeliest cause among the hosts' own probes, if one has failed. The other tests then
@@ -72,6 +69,8 @@ type look struct {
 	balancers [][]balancer.ServerStatus
 	examined  []diagnose.Examination // by host, with the probes that other hosts take part in
 	facts     map[string]facts.Facts
+	// differences are those that were found beside the test pods, by host.
+	differences map[string][]*diagnose.Finding
 	// writer is the control plane that creates the objects of tests. If it is empty, pods are started without the API.
 	writer string
 	// peer is a node that is not tested itself. It may be empty.
@@ -97,19 +96,34 @@ func newLook(inv inventory.Inventory, hosts Hosts) *look {
 
 // Look asks all hosts side by side how they are, and tries from a pod on each
 // node what users need. Nothing of it stays. A host that does not answer
-// delays the others only for a short time.
+// delays the others only for a short time. If it answers later, it is slow
+// rather than hung, and the look is repeated with more time.
 func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Sources) (Status, error) {
 	l := newLook(inv, hosts)
 	l.sources, l.time = from, newSchedule(from.Deadline, len(inv.Hosts))
+	awaitMembers := l.askMembers(ctx)
+	late := l.askHosts(ctx)
+	answers := l.askAgain(ctx, late)
+	st, err := l.test(ctx, awaitMembers)
+	if !answers() || err != nil {
+		return st, err
+	}
+	again := newLook(inv, hosts)
+	again.sources, again.time = from, l.time.patient()
+	awaitMembers = again.askMembers(ctx)
+	again.askHosts(ctx)
+	return again.test(ctx, awaitMembers)
+}
+
+// test is the part of a look after the hosts were asked about themselves.
+func (l *look) test(ctx context.Context, awaitMembers func(context.Context) *etcd.MemberList) (Status, error) {
 	aims, err := Aims(l.cluster)
 	if err != nil {
 		return Status{}, err
 	}
-	awaitMembers := l.askMembers(ctx)
-	l.each(func(i int, h *Host) { l.ask(ctx, i, h) })
 	enforced := l.enforcesPolicies()
 	l.awaitsApply(units.ImageGuard())
-	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController()) && units.Volumes().Wanted(inv)
+	backsUpVolumes := !l.awaitsApply(units.Volumes(), units.VolumeController()) && units.Volumes().Wanted(l.cluster.Inventory)
 	l.reportEarly()
 	l.controlPlane(ctx, awaitMembers)
 	ctx, cancel := l.time.during(ctx, explaining)
@@ -125,7 +139,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	others.Go(func() {
 		l.readFacts(testing, installed)
 		l.findObjects(testing)
-		l.compareIfEdited(testing)
+		l.compareEarly(testing)
 	})
 	var cutOff []placedFinding
 	control := l.answering(inventory.ControlPlane)
@@ -136,7 +150,7 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.explainControlPlane()
 	l.explainKubelets(unreached)
 	members := l.members()
-	l.status.Unlisted = query.Unlisted(inv, l.nodes, members)
+	l.status.Unlisted = query.Unlisted(l.cluster.Inventory, l.nodes, members)
 	l.addProbes()
 	l.explain(ctx, aims)
 	l.explainVersions()
@@ -171,56 +185,6 @@ func (l *look) each(do func(i int, h *Host)) {
 		all.Go(func() { do(i, &l.status.Hosts[i]) })
 	}
 	all.Wait()
-}
-
-// ask asks one host for its units and services.
-func (l *look) ask(ctx context.Context, i int, st *Host) {
-	h := l.cluster.Hosts[i]
-	if h.IsNode() {
-		st.Node = "unknown"
-	}
-	down, err := l.units(ctx, h)
-	if err != nil {
-		st.unreachable(err)
-		return
-	}
-	st.Asked = true
-	ctx, cancel := l.time.during(ctx, askingHosts)
-	defer cancel()
-	if len(down) == len(units.On(l.cluster.Inventory, h)) && l.bare(ctx, h.Name) {
-		st.found(diagnose.NotInstalled())
-		return
-	}
-	st.Units = down
-	var asked sync.WaitGroup
-	var mark, unexamined error
-	var certificates renewal.Report
-	var unmended *diagnose.Finding
-	asked.Go(func() { unexamined = l.examine(ctx, i) })
-	asked.Go(func() { mark = query.CheckMark(ctx, l.hosts, l.cluster.Inventory, h.Name) })
-	asked.Go(func() { certificates, _ = query.Certificates(ctx, l.hosts, h.Name) }) // an earlier muster-node lists none
-	if h.IsNode() {
-		asked.Go(func() { st.Shim = l.shim(ctx, h.Name) })
-		asked.Go(func() { unmended = l.reconciler(ctx, h.Name) })
-		asked.Go(func() { l.balancers[i] = l.balancer(ctx, h.Name) })
-	}
-	asked.Wait()
-	if unexamined != nil && ctx.Err() != nil { // it hangs
-		st.unreachable(context.Cause(ctx))
-		return
-	}
-	st.found(diagnose.OtherMark(mark))
-	st.addCertificates(certificates)
-	st.found(unmended)
-	if unexamined != nil && CannotTest(unexamined) == nil { // which the test of its pod reports
-		st.found(diagnose.Unreachable(unexamined))
-	}
-}
-
-// unreachable notes that a host does not answer, so that nothing is known about it.
-func (h *Host) unreachable(err error) {
-	h.Asked, h.Units, h.Error = false, []string{}, err.Error()
-	h.found(diagnose.Unreachable(err))
 }
 
 // CannotTest returns why a host has no muster-node that could test, or nil if err has another cause.

@@ -4,6 +4,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,7 +25,11 @@ func (l *look) start(ctx context.Context, i int, st *Host) {
 		st.found(f)
 		return
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+	case errors.As(err, new(lateError)) && l.starves(ctx, st.Name, nodePressure):
+		pod.Finding = tooBusy()
+	default:
 		pod.Finding = diagnose.Start(fmt.Sprintf("the test pod could not be started: %v", err))
 	}
 	st.found(pod.Finding)

@@ -5,6 +5,7 @@ package health
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,8 +28,11 @@ type schedule struct {
 
 	once  sync.Once
 	paced chan struct{} // is closed when total is known
-	total time.Duration
+	total atomic.Int64  // a time.Duration
 }
+
+// most is how many times the usual time a look gets at slow hosts.
+const most = 6
 
 // newSchedule returns nil for a zero deadline. Slow logins do not take all of the time, and each host adds some.
 func newSchedule(deadline time.Time, hosts int) *schedule {
@@ -40,16 +44,30 @@ func newSchedule(deadline time.Time, hosts int) *schedule {
 }
 
 // answered notes how long a host has taken for a simple command. If even the first one was slow, all are slow rather than
-// hung, and get more time.
+// hung, and get more time. A later one gets more if it would otherwise have too little left for its probes.
 func (s *schedule) answered(took time.Duration) {
 	if s == nil {
 		return
 	}
-	const commands, most = 100, 6 // that a look takes as long as; times the usual
+	const commands = 100 // that a look takes as long as
 	s.once.Do(func() {
-		s.total = min(max(s.usual, commands*took), most*s.usual)
+		s.total.Store(int64(min(max(s.usual, commands*took), most*s.usual)))
 		close(s.paced)
 	})
+	if took > s.limit(askingHosts)/3 {
+		s.total.Store(int64(most * s.usual))
+	}
+}
+
+// patient returns a schedule that begins now, and has the time for slow hosts.
+func (s *schedule) patient() *schedule {
+	next := &schedule{begun: time.Now(), usual: s.usual, paced: make(chan struct{})}
+	next.answered(s.usual)
+	return next
+}
+
+func (s *schedule) limit(st stage) time.Duration {
+	return time.Duration(float64(s.total.Load()) * float64(st))
 }
 
 // during returns the context of a stage after a host has answered, or none has.
@@ -58,7 +76,7 @@ func (s *schedule) during(ctx context.Context, st stage) (context.Context, conte
 		return context.WithCancel(ctx)
 	}
 	s.answered(0)
-	limit := time.Duration(float64(s.total) * float64(st))
+	limit := s.limit(st)
 	return context.WithDeadlineCause(ctx, s.begun.Add(limit), lateError(limit))
 }
 

@@ -4,15 +4,18 @@ package health
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-project/muster/internal/agent/facts"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
+	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
 )
@@ -118,5 +121,70 @@ func TestTheDeadlineDoesNotFailABusyNode(t *testing.T) {
 		if err != nil || (severityOf(*pod.Finding) == fault.Error) != fails {
 			t.Errorf("with a CPU pressure of %s: %+v, %v", cpuPressure, pod.Finding, err)
 		}
+	}
+}
+
+// stalled is a cluster whose host w-2 does nothing until a moment, and then needs some time to examine itself.
+type stalled struct {
+	hung
+	examiner
+	until time.Time
+}
+
+func (s stalled) wait(ctx context.Context, host string, work time.Duration) error {
+	if host == "w-2" && !poll.Sleep(ctx, max(time.Until(s.until), 0)+work) {
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+func (s stalled) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if argv[0] != "systemctl" {
+		return nil, errors.ErrUnsupported
+	}
+	return []byte(strings.Repeat("active\n", len(argv)-2)), s.wait(ctx, host, 0)
+}
+
+func (s stalled) Examine(ctx context.Context, host string) (diagnose.Examination, error) {
+	return diagnose.Examination{}, s.wait(ctx, host, 5*time.Second)
+}
+
+func (stalled) Facts(context.Context, []string) (map[string]facts.Facts, error) { return nil, nil }
+
+func TestASlowHostIsNotCalledUnreachable(t *testing.T) {
+	inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.37.3\nhosts:\n" +
+		"- {name: cp-1, address: 10.0.0.1, roles: [control-plane, etcd]}\n- {name: w-2, address: 10.0.0.2, roles: [worker]}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for stall, answers := range map[time.Duration]bool{8 * time.Second: true, 15 * time.Second: true, time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			st, err := Look(t.Context(), inv, stalled{until: begun.Add(stall)}, Sources{Deadline: begun.Add(27 * time.Second)})
+			if took := time.Since(begun); err != nil || st.Hosts[1].Asked != answers || !answers && took > 28*time.Second {
+				t.Errorf("with a stall of %s, after %s: %v, %v", stall, took, st.Problems(), err)
+			}
+		})
+	}
+}
+
+// StartPod does not end in time.
+func (creating) StartPod(ctx context.Context, _ string, _ connectivity.Reservation) (diagnose.Pod, error) {
+	<-ctx.Done()
+	return diagnose.Pod{}, context.Cause(ctx)
+}
+
+func TestTheDeadlineDoesNotFailABusyNodeWithoutTheAPI(t *testing.T) {
+	inv := inventory.Inventory{Hosts: []inventory.Host{{Name: "w-1", Roles: []inventory.Role{inventory.Worker}}}}
+	for cpuPressure, well := range map[string]bool{"78.00": true, "3.00": false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLook(inv, creating{cpuPressure: cpuPressure})
+			host := &l.status.Hosts[0]
+			l.time, host.Asked = newSchedule(time.Now(), 1), true
+			l.start(t.Context(), 0, host)
+			if len(host.Findings) != 1 || host.Well() != well {
+				t.Errorf("with a CPU pressure of %s: %+v", cpuPressure, host.Findings)
+			}
+		})
 	}
 }
