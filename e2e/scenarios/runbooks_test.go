@@ -170,6 +170,7 @@ func restoreKey(r *runbook) {
 	must(r.t, r.lab.Stream(r.t.Context(), "cp-1", "cat >"+key, file, io.Discard)) // in place of scp, which cannot reach the lab
 	r.do("muster apply")
 	r.do("rm -r unpacked")
+	r.do("muster backup create")
 	r.healthy("")
 }
 
