@@ -120,6 +120,7 @@ func (c *campaign) crashingManifest(t *testing.T) {
 }
 
 func (c *campaign) brokenChart(t *testing.T) {
+	c.muster(t, "bundle", "build", "--only", "helm")
 	defer c.muster(t, "apply", "--yes")
 	defer c.keepInventory(t)()
 	archive := filepath.Join(c.dir, "web.tgz")

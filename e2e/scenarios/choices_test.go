@@ -80,7 +80,7 @@ func (u *user) changeUnderLoad(t *testing.T, formerLink, link string) {
 	defer client.CloseIdleConnections()
 	go func() { visited <- u.load(ctx, address, 20) }()
 	go func() { kept <- outage.Load(ctx, client, "http://"+address+"/hostname", 2) }()
-	r := u.muster(t, "apply")
+	r := u.muster(t, "apply", "--yes") // the way back is an inventory that was applied before
 	stop()
 	t.Log(r)
 	if strings.Contains(r.stdout, "nothing written") {
