@@ -36,6 +36,7 @@ func TestPodsAfterARun(t *testing.T) {
 		"none starts":  {hosts: &hosts{pods: map[string]*diagnose.Finding{"w-2": diagnose.Start("no")}}, passed: "cp-1 w-1", failed: "w-2", findings: "w-2 pod-sandbox"},
 		"a join":       {hosts: &hosts{pods: map[string]*diagnose.Finding{"cp-1": diagnose.Start("no"), "w-1": diagnose.Start("no")}}, named: []string{"w-2"}, passed: "w-2"},
 		"no DNS":       {hosts: &hosts{lost: map[string][]diagnose.Finding{"w-2": apartFrom("cp-1")}, broken: &step.BrokenLink{Link: "DNS", Says: "it loops"}}, named: []string{"w-2"}, failed: "w-2", findings: "cp-1 wait w-2 pods-apart"},
+		"no lookup":    {hosts: &hosts{pods: map[string]*diagnose.Finding{"w-2": diagnose.Start("no")}, broken: &step.BrokenLink{Link: "DNS", Says: "it loops"}}, named: []string{"w-2"}, failed: "w-2", findings: "w-2 pod-sandbox"},
 		"no network":   {hosts: &hosts{dead: "cp-1"}, cni: inventory.CustomCNI, untested: "no pod network"},
 		"other plugin": {hosts: &hosts{pods: map[string]*diagnose.Finding{"w-2": calico}}, named: []string{"w-2"}, untested: "calico"},
 	} {
