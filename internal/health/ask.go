@@ -5,6 +5,7 @@ package health
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 
@@ -14,37 +15,43 @@ import (
 	"github.com/muster-project/muster/internal/units"
 )
 
-// askHosts asks all hosts about themselves, and returns those that the schedule has given up on.
-func (l *look) askHosts(ctx context.Context) (late []string) {
-	errs := make([]error, len(l.status.Hosts))
-	l.each(func(i int, h *Host) { errs[i] = l.ask(ctx, i, h) })
-	for i, err := range errs {
-		if err != nil {
-			l.status.Hosts[i].unreachable(err)
+// askHosts asks all hosts about themselves. It reports for each whether the schedule has given up on it.
+func (l *look) askHosts(ctx context.Context) (late []bool) {
+	late = make([]bool, len(l.status.Hosts))
+	l.each(func(i int, h *Host) {
+		if err := l.ask(ctx, i, h); err != nil {
+			h.unreachable(err)
+			late[i] = errors.As(err, new(lateError))
 		}
-		if errors.As(err, new(lateError)) {
-			late = append(late, l.status.Hosts[i].Name)
-		}
-	}
+	})
 	return late
 }
 
-// askAgain begins to examine late hosts. The result waits for them until the look has to end, and reports whether one has answered.
-func (l *look) askAgain(ctx context.Context, late []string) (answers func() bool) {
+// askAgain begins to examine, with the rest of the time, the hosts that are late, and busy ones with failed probes.
+// The result waits for them, and reports whether one of them had only lacked time.
+func (l *look) askAgain(ctx context.Context, late []bool) (lackedTime func() bool) {
 	hosts, ok := l.hosts.(examiner)
-	if !ok {
+	if !ok || l.time == nil {
 		return func() bool { return false }
 	}
 	ctx, cancel := l.time.during(ctx, explaining)
-	errs := make([]error, len(late))
+	slow := make([]bool, len(late))
 	var all sync.WaitGroup
-	for i, name := range late {
-		all.Go(func() { _, errs[i] = hosts.Examine(ctx, name) })
+	for i, h := range l.cluster.Hosts {
+		probes := l.examined[i].Probes
+		failed := slices.DeleteFunc(slices.Collect(maps.Keys(probes)), probes.Passed)
+		all.Go(func() {
+			if late[i] || len(failed) > 0 && l.starves(ctx, h.Name, nodePressure) {
+				found, err := hosts.Examine(ctx, h.Name)
+				recovered := len(Errors(found.Probes)) == 0 && slices.ContainsFunc(failed, found.Probes.Passed)
+				slow[i] = err == nil && (late[i] || recovered)
+			}
+		})
 	}
 	return func() bool {
 		defer cancel()
 		all.Wait()
-		return slices.Contains(errs, nil)
+		return slices.Contains(slow, true)
 	}
 }
 

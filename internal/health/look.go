@@ -96,16 +96,15 @@ func newLook(inv inventory.Inventory, hosts Hosts) *look {
 
 // Look asks all hosts side by side how they are, and tries from a pod on each
 // node what users need. Nothing of it stays. A host that does not answer
-// delays the others only for a short time. If it answers later, it is slow
-// rather than hung, and the look is repeated with more time.
+// delays the others only for a short time. If it turns out to be slow
+// rather than hung, the look is repeated with more time.
 func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Sources) (Status, error) {
 	l := newLook(inv, hosts)
 	l.sources, l.time = from, newSchedule(from.Deadline, len(inv.Hosts))
 	awaitMembers := l.askMembers(ctx)
-	late := l.askHosts(ctx)
-	answers := l.askAgain(ctx, late)
+	lackedTime := l.askAgain(ctx, l.askHosts(ctx))
 	st, err := l.test(ctx, awaitMembers)
-	if !answers() || err != nil {
+	if !lackedTime() || err != nil {
 		return st, err
 	}
 	again := newLook(inv, hosts)

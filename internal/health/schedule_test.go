@@ -5,6 +5,7 @@ package health
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/poll"
 	"github.com/muster-project/muster/internal/step"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/templates"
 )
 
 // hung is a cluster in which nothing but systemctl answers, and on one host not even that.
@@ -45,12 +47,18 @@ func (hung) Await(ctx context.Context, _ string, _ step.Condition) (*step.Event,
 	return nil, context.Cause(ctx)
 }
 
-func TestLookEndsAtItsDeadline(t *testing.T) {
+func twoHosts(t *testing.T) inventory.Inventory {
+	t.Helper()
 	inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.37.3\nhosts:\n" +
 		"- {name: cp-1, address: 10.0.0.1, roles: [control-plane, etcd]}\n- {name: w-2, address: 10.0.0.2, roles: [worker]}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	return inv
+}
+
+func TestLookEndsAtItsDeadline(t *testing.T) {
+	inv := twoHosts(t)
 	for slowness, want := range map[time.Duration]time.Duration{0: 27 * time.Second, time.Second: 100 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
@@ -152,17 +160,54 @@ func (s stalled) Examine(ctx context.Context, host string) (diagnose.Examination
 func (stalled) Facts(context.Context, []string) (map[string]facts.Facts, error) { return nil, nil }
 
 func TestASlowHostIsNotCalledUnreachable(t *testing.T) {
-	inv, err := inventory.Parse(strings.NewReader("apiVersion: muster/v1\ncluster: demo\nkubernetes: 1.37.3\nhosts:\n" +
-		"- {name: cp-1, address: 10.0.0.1, roles: [control-plane, etcd]}\n- {name: w-2, address: 10.0.0.2, roles: [worker]}\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	inv := twoHosts(t)
 	for stall, answers := range map[time.Duration]bool{8 * time.Second: true, 15 * time.Second: true, time.Hour: false} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			st, err := Look(t.Context(), inv, stalled{until: begun.Add(stall)}, Sources{Deadline: begun.Add(27 * time.Second)})
 			if took := time.Since(begun); err != nil || st.Hosts[1].Asked != answers || !answers && took > 28*time.Second {
 				t.Errorf("with a stall of %s, after %s: %v, %v", stall, took, st.Problems(), err)
+			}
+		})
+	}
+}
+
+// squeezed is a cluster whose shims pass their probes only if they have some time.
+type squeezed struct {
+	stalled
+	cpuPressure string
+	needs       time.Duration
+}
+
+func (s squeezed) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if slices.Contains(argv, nodePressure) {
+		return []byte("some avg10=" + s.cpuPressure), nil
+	}
+	return s.stalled.Run(ctx, host, argv...)
+}
+
+func (s squeezed) Examine(ctx context.Context, _ string) (diagnose.Examination, error) {
+	probes := diagnose.Probes{templates.ShimService: nil}
+	if end, _ := ctx.Deadline(); time.Until(end) < s.needs {
+		probes[templates.ShimService] = diagnose.About(templates.ShimService, fault.ServiceFails, "no answer")
+	}
+	return diagnose.Examination{Probes: probes}, nil
+}
+
+func TestProbesOfABusyHostGetMoreTime(t *testing.T) {
+	for _, c := range []struct {
+		hosts squeezed
+		fails bool
+	}{
+		{squeezed{cpuPressure: "78.00", needs: 15 * time.Second}, false},
+		{squeezed{cpuPressure: "3.00", needs: 15 * time.Second}, true},
+		{squeezed{cpuPressure: "78.00", needs: time.Hour}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			st, err := Look(t.Context(), twoHosts(t), c.hosts, Sources{Deadline: begun.Add(27 * time.Second)})
+			if took := time.Since(begun); err != nil || st.Hosts[1].has(fault.ServiceFails) != c.fails || c.fails && took > 28*time.Second {
+				t.Errorf("with a CPU pressure of %s and a probe of %s, after %s: %v, %v", c.hosts.cpuPressure, c.hosts.needs, took, st.Problems(), err)
 			}
 		})
 	}
