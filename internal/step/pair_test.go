@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,6 +115,30 @@ func TestPairIsReplacedByOneProcessAtATime(t *testing.T) {
 			}
 		})
 	}
+	all.Wait()
+}
+
+// A check that meets a renewal sees the old pair or the new one.
+func TestPairIsCheckedWhileItIsReplaced(t *testing.T) {
+	w, c := steptest.New(t), proxierCertificate()
+	trust(w, pkiDir+"/ca.crt")
+	must(w, c.Do(t.Context(), w.Host))
+	renewer := &host.Host{Root: w.Host.Root, Now: w.Host.Now, Upstream: w.Upstream}
+	var renewed atomic.Bool
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for !renewed.Load() && !t.Failed() {
+				done(t, w, c, true)
+			}
+		})
+	}
+	for range 50 {
+		if err := c.Do(t.Context(), renewer); err != nil {
+			t.Error(err)
+		}
+	}
+	renewed.Store(true)
 	all.Wait()
 }
 

@@ -264,24 +264,34 @@ func (c Certificate) pair() pair { return pair{c.CertPath, c.KeyPath, c.Owner} }
 // Done reports whether the certificate is signed by the CA, has the wanted names and
 // usages, matches the key, and is not about to expire.
 func (c Certificate) Done(_ context.Context, h *host.Host) (bool, error) {
-	right, err := c.pair().right(h)
-	if err != nil || !right {
-		return false, err
-	}
-	pem, err := readAll(h, c.CertPath, c.KeyPath, c.CAPath)
+	pem, err := c.read(h)
 	if err != nil || pem == nil {
 		return false, err
 	}
 	return c.fits(pem[0], pem[1], pem[2], h) == nil, nil
 }
 
+// read returns the certificate, its key and the CA, or nil if one is missing or the pair has wrong attributes.
+// It locks the pair, as a renewal between two reads would make the key look like another certificate's.
+func (c Certificate) read(h *host.Host) ([][]byte, error) {
+	unlock, err := lockDir(h.Path(c.pair().dir()))
+	if err == nil {
+		defer unlock()
+	} else if !errors.Is(err, fs.ErrNotExist) { // plain files have no directory
+		return nil, err
+	}
+	if right, err := c.pair().right(h); err != nil || !right {
+		return nil, err
+	}
+	return readAll(h, c.CertPath, c.KeyPath, c.CAPath)
+}
+
 // RenewalDue is the Event.Difference of a certificate that is valid and right, and waits for its automatic renewal.
 const RenewalDue = "(due for renewal)\n"
 
 func (c Certificate) Describe(_ context.Context, h *host.Host) string {
-	right, _ := c.pair().right(h) // Done reports the errors
-	pem, _ := readAll(h, c.CertPath, c.KeyPath, c.CAPath)
-	if right && pem != nil && pki.OnlyDue(pem[0], pem[1], pem[2], c.Request, h.Now()) && pki.SignedBy(pem[0], pem[2], c.Issuer) {
+	pem, _ := c.read(h) // Done reports the errors
+	if pem != nil && pki.OnlyDue(pem[0], pem[1], pem[2], c.Request, h.Now()) && pki.SignedBy(pem[0], pem[2], c.Issuer) {
 		return RenewalDue
 	}
 	return ""
