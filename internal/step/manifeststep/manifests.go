@@ -161,5 +161,5 @@ func batches(objects []Manifest) (all [][]Manifest) {
 			passive, workloads = nil, nil
 		}
 	}
-	return append(all, passive, workloads)
+	return slices.DeleteFunc(append(all, passive, workloads), func(batch []Manifest) bool { return len(batch) == 0 })
 }

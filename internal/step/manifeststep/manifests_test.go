@@ -4,7 +4,6 @@ package manifeststep
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 )
 
@@ -18,7 +17,7 @@ func TestWorkloadsFollowWhatTheirPodsRead(t *testing.T) {
 		{APIVersion: "batch/v1", Kind: "Job", Name: "f"},
 		{APIVersion: "v1", Kind: "Service", Name: "g"},
 	}
-	got := fmt.Sprint(slices.DeleteFunc(batches(objects), func(batch []Manifest) bool { return len(batch) == 0 }))
+	got := fmt.Sprint(batches(objects))
 	if want := "[[Namespace a] [ConfigMap b Secret d] [Deployment c Deployment e] [Job f] [Service g]]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
