@@ -5,6 +5,7 @@ package member_test
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -23,21 +24,15 @@ import (
 // A follower has sent the writes to a leader whose machine is frozen or has no power.
 func TestWritesSurviveTheLossOfTheLeader(t *testing.T) {
 	t.Parallel()
-	configs := etcdtest.Configs(t, etcdtest.NewCA(t), "m1", "m2", "m3")
-	for i := range configs {
-		configs[i].Election *= 3 // a busy machine must not look like a dead one
-	}
-	all := []*running{start(t, configs[0]), start(t, configs[1])}
-	process := startProcess(t, configs[2], "")
-	voters(t, all[0].waitReady().c, "m1", "m2", "m3")
+	m1, m3 := clusterWithProcess(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	moveLeader(ctx, t, all[0], "m3")
-	client := all[0].client()
+	moveLeader(ctx, t, m1, "m3")
+	client := m1.client()
 	if _, err := client.Get(ctx, "connect"); err != nil {
 		t.Fatal(err)
 	}
-	if err := process.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := m3.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	write := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision("a"), "=", 0)).Then(clientv3.OpPut("a", "1"))
@@ -95,23 +90,17 @@ func TestWritesSurviveAMoveOfTheLeader(t *testing.T) {
 // The leader drops writes for an election timeout, and then remains the leader.
 func TestWritesSurviveAHandoverThatFails(t *testing.T) {
 	t.Parallel()
-	configs := etcdtest.Configs(t, etcdtest.NewCA(t), "m1", "m2", "m3")
-	for i := range configs {
-		configs[i].Election *= 3 // a busy machine must not look like a dead one
-	}
-	all := []*running{start(t, configs[0]), start(t, configs[1])}
-	process := startProcess(t, configs[2], "")
-	voters(t, all[0].waitReady().c, "m1", "m2", "m3")
+	m1, m3 := clusterWithProcess(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	moveLeader(ctx, t, all[0], "m1")
-	client := all[0].client()
+	moveLeader(ctx, t, m1, "m1")
+	client := m1.client()
 	list, err := client.MemberList(ctx)
-	if err = errors.Join(err, process.Process.Signal(syscall.SIGSTOP)); err != nil {
+	if err = errors.Join(err, m3.Signal(syscall.SIGSTOP)); err != nil {
 		t.Fatal(err)
 	}
 	frozen := list.Members[slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.Name == "m3" })]
-	moving, stop := context.WithTimeout(ctx, configs[0].Election/2)
+	moving, stop := context.WithTimeout(ctx, m1.c.Election/2)
 	defer stop()
 	if _, err := client.MoveLeader(moving, frozen.ID); err == nil {
 		t.Fatal("a frozen member has become the leader")
@@ -120,6 +109,20 @@ func TestWritesSurviveAHandoverThatFails(t *testing.T) {
 	if answer, err := write.Commit(); err != nil || !answer.Succeeded {
 		t.Errorf("write: %+v, %v", answer, err)
 	}
+}
+
+// clusterWithProcess starts three members, of which m3 is a process that a test can freeze.
+func clusterWithProcess(t *testing.T) (m1 *running, m3 *os.Process) {
+	t.Helper()
+	configs := etcdtest.Configs(t, etcdtest.NewCA(t), "m1", "m2", "m3")
+	for i := range configs {
+		configs[i].Election *= 3 // a busy machine must not look like a dead one
+	}
+	m1 = start(t, configs[0])
+	start(t, configs[1])
+	m3 = startProcess(t, configs[2], "").Process
+	voters(t, m1.waitReady().c, "m1", "m2", "m3")
+	return m1, m3
 }
 
 // moveLeader tries again while members elect a leader, as they do on a busy machine.
