@@ -167,6 +167,27 @@ func (l *look) addLostData() {
 	}
 }
 
+// explainErased gives the remedy for a lost disk to the bare hosts on which a kubelet has run, and names their volumes.
+func (l *look) explainErased() {
+	for _, h := range l.status.Hosts {
+		if !h.Bare() || h.Version == "" {
+			continue
+		}
+		f := &h.Findings[slices.IndexFunc(h.Findings, func(f diagnose.Finding) bool { return f.Fault == fault.NotInstalled })]
+		f.Remedy = fmt.Sprintf("the host is a node of the cluster, so it has lost its disk or was reinstalled: run `muster replace %s`", h.Name)
+		var claims []string
+		for _, v := range l.status.Volumes {
+			if v.Node == h.Name {
+				claims = append(claims, v.Claim)
+			}
+		}
+		if len(claims) > 0 {
+			f.Evidence = []string{"its local volumes: " + prose.ShortList(claims)}
+			f.Remedy += ", which also restores the volumes that have a backup"
+		}
+	}
+}
+
 // addUnlisted reports, on a control plane, the hosts without a row that muster has installed or whose nodes are not ready.
 func (l *look) addUnlisted(members []etcd.Member) {
 	abandoned := query.Abandoned(l.cluster.Inventory, l.nodes, members)

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/health/query"
+	"github.com/muster-project/muster/internal/kube/workload"
 	"github.com/muster-project/muster/inventory"
 )
 
@@ -76,6 +77,26 @@ func TestLostData(t *testing.T) {
 		if got := l.host("a").has("data-lost"); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+func TestAnErasedNodeIsToBeReplaced(t *testing.T) {
+	l := newLook(inventory.Inventory{Hosts: []inventory.Host{{Name: "erased"}, {Name: "new"}}}, nil)
+	l.each(func(_ int, h *Host) { h.found(diagnose.NotInstalled()) })
+	erased := l.host("erased")
+	erased.Node, erased.Version = "Ready", "v1.37.3"
+	l.status.Volumes = []Volume{{Claim: "shop/data", Node: "erased"}, {Claim: "shop/other", Node: "other"}}
+	l.status.Workloads = &workload.Summary{Total: 1}
+	l.explainErased()
+	f := erased.Findings[0]
+	if !strings.Contains(f.Remedy, "`muster replace erased`") || strings.Contains(f.Remedy, "init") || fmt.Sprint(f.Evidence) != "[its local volumes: shop/data]" {
+		t.Errorf("the erased host has %+v", f)
+	}
+	if f := l.host("new").Findings[0]; !strings.Contains(f.Remedy, "`muster join new`") {
+		t.Errorf("the new host has %+v", f)
+	}
+	if line := l.status.WorkloadsLine(); !strings.Contains(line, "the pods on erased are gone") {
+		t.Errorf("got %q", line)
 	}
 }
 

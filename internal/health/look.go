@@ -162,6 +162,7 @@ func (l *look) test(ctx context.Context, awaitMembers func(context.Context) *etc
 	l.addUnlisted(members)
 	l.addIgnoredPolicies(ctx, enforced)
 	l.addVolumes(ctx, backsUpVolumes)
+	l.explainErased()
 	l.addClosedWorkers()
 	for _, f := range cutOff {
 		l.host(f.host).found(f.finding)

@@ -71,7 +71,7 @@ func SurvivalOf(inv inventory.Inventory, members []etcd.Member, servers []APISer
 }
 
 // quorumText returns how many voting members of etcd answer, how many have to, and which
-// ones to start.
+// ones are down.
 func quorumText(members []etcd.Member) string {
 	up, all, down := query.Voters(members)
 	if all == 1 && up == 1 {
@@ -79,7 +79,7 @@ func quorumText(members []etcd.Member) string {
 	}
 	text := fmt.Sprintf("etcd has %d of %d members and needs %d", up, all, all/2+1)
 	if len(down) > 0 {
-		text += ": start " + strings.Join(down, " or ") + " first"
+		text += ": bring " + strings.Join(down, " or ") + " back first"
 	}
 	return text
 }

@@ -67,11 +67,14 @@ func (l *look) awaitsNode(problem workload.Problem, volumes []kube.PinnedVolume)
 // WorkloadsLine returns a sentence on the users' workloads, or "" if they are not known.
 func (s Status) WorkloadsLine() string {
 	w := s.Workloads
+	unnoticed := slices.IndexFunc(s.Hosts, func(h Host) bool { return h.Bare() && h.Node == "Ready" })
 	switch {
 	case w == nil:
 		return ""
 	case w.Total == 0:
 		return "The cluster runs no workloads of yours."
+	case w.Unavailable == 0 && unnoticed >= 0:
+		return fmt.Sprintf("Workloads: Kubernetes has not noticed yet that the pods on %s are gone.", s.Hosts[unnoticed].Name)
 	case w.Unavailable == 0:
 		return fmt.Sprintf("Workloads: %d of %d are available.", w.Total, w.Total)
 	}
