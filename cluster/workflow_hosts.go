@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
+	"github.com/muster-project/muster/phases/preflight"
 	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
 )
@@ -28,18 +29,19 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 	}
 	question := fmt.Sprintf("This takes %s out of cluster %s and stops all pods there.", strings.Join(c.withAddresses(g.Hosts), ", "), c.Inventory.Cluster)
 	question += r.Before.describeSaved() + r.Before.describeTwoMembers(g)
-	question = strings.TrimSpace(question + "\n" + c.stranded(r.Before, g.Hosts))
+	stranded, brief := r.Before.outagesWithout(g.Hosts)
+	c.found(brief)
+	question = strings.TrimSpace(question + "\n" + stranded)
 	if ok, err := c.consent(ctx, &r, question); !ok {
 		return r, err
 	}
 	return c.runRemoval(ctx, r)
 }
 
-// stranded lists the pods that cannot run without some hosts, and reports those that are down only while they move.
-func (c *Cluster) stranded(s State, hosts []string) string {
+// outagesWithout lists the pods that cannot run without some hosts, and returns those that are down only while they move.
+func (s State) outagesWithout(hosts []string) (stranded string, brief []preflight.Finding) {
 	outages := upgrade.Outages(s.afterMoves(), [][]string{hosts})
-	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
-	return lasting("These pods cannot start on the other nodes:", outages)
+	return lasting("These pods cannot start on the other nodes:", outages), slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts)
 }
 
 func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {

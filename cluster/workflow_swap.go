@@ -11,10 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/muster-project/muster/internal/kube"
 	"github.com/muster-project/muster/internal/pki"
 	"github.com/muster-project/muster/internal/text/nearest"
+	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/inventory"
 	"github.com/muster-project/muster/phases/leave"
+	"github.com/muster-project/muster/phases/upgrade"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
 )
@@ -99,7 +102,10 @@ func (c *Cluster) exchange(ctx context.Context, g Swap) (r Result, err error) {
 	}
 	names := c.withAddresses([]string{g.New, g.Old})
 	question := fmt.Sprintf("This adds %s to cluster %s. It then moves the volumes and pods of %s to other nodes, and resets that host.", names[0], c.Inventory.Cluster, names[1])
-	losses := g.losses(c.withEvicted(ctx, c.withVolumes(ctx, s, g.Old), []string{g.Old}))
+	assessed := c.withEvicted(ctx, c.withVolumes(ctx, s, g.Old), []string{g.Old})
+	question += describeVolumes(kube.LocalVolumes(assessed.volumes, []string{g.Old}))
+	c.found(upgrade.SingleReplicas(assessed.Impact.Workloads, g.Old))
+	losses := g.losses(assessed)
 	if r.Plan.Losses = losses; !c.Options.DryRun {
 		if _, err := c.consent(ctx, &r, question); err != nil {
 			return r, err
@@ -117,12 +123,24 @@ func (c *Cluster) exchange(ctx context.Context, g Swap) (r Result, err error) {
 	if r, err = c.planRemoval(ctx, Remove{Hosts: []string{g.Old}, Drain: g.Drain}); err != nil {
 		return r, errors.Join(err, fmt.Errorf("%s has joined, and %s has not left: the same command continues", g.New, g.Old))
 	}
-	if stranded := c.stranded(r.Before, []string{g.Old}); stranded != "" {
+	if stranded, _ := r.Before.outagesWithout([]string{g.Old}); stranded != "" {
 		if _, err := c.consent(ctx, &r, stranded); err != nil {
 			return r, err
 		}
 	}
 	return c.runRemoval(ctx, r)
+}
+
+// describeVolumes returns a line for the question of a swap, or "".
+func describeVolumes(all []kube.PinnedVolume) string {
+	if len(all) == 0 {
+		return ""
+	}
+	var names []string
+	for _, v := range all {
+		names = append(names, cmp.Or(v.Claim, v.Name))
+	}
+	return fmt.Sprintf("\nIt has these local volumes: %s.", prose.ShortList(names))
 }
 
 // losses returns those of the removal. Only after the new host has joined is it known which volumes can move.

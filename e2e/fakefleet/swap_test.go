@@ -76,17 +76,24 @@ func TestASwapContinuesAfterEachInterruption(t *testing.T) {
 	}
 }
 
-func TestASwapNamesItsLosses(t *testing.T) {
+func TestASwapNamesItsLossesAndOutages(t *testing.T) {
 	f := swapping(t)
 	f.AddObject(kube.Object(kube.Volumes, "", "data"),
 		"{spec: {local: {path: /data}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [cp-3]}]}]}}}}")
+	f.AddObject(kube.Object(kube.Pods, "shop", "db-0"), "{metadata: {namespace: shop, name: db-0, ownerReferences: [{kind: StatefulSet, name: db, controller: true}]}, "+
+		"spec: {nodeName: cp-3}, status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}}")
 	for _, deletes := range []bool{false, true} {
 		f.open(func(c *cluster.Cluster) {
+			var findings string
 			c.Options.DryRun = true
+			c.Options.Events = func(e cluster.Event) { findings += fmt.Sprint(e.Findings) }
 			r, err := c.Swap(t.Context(), cluster.Swap{Old: "cp-3", New: "cp-4", Drain: leave.Drain{Timeout: time.Minute, DeleteLocalData: deletes}})
 			f.must(err)
 			if q := r.Question.String(); !strings.Contains(q, "the backups on cp-3") || strings.Contains(q, "unless another node can take it") != deletes {
 				t.Errorf("with DeleteLocalData %t the question is %s", deletes, q)
+			}
+			if !strings.Contains(r.Question.Text, "local volumes: data.") || !strings.Contains(findings, "StatefulSet shop/db (1 pod)") {
+				t.Errorf("the volume or the outage is not named: %s\n%s", r.Question, findings)
 			}
 		})
 	}

@@ -56,6 +56,14 @@ func Outages(a workload.Account, turns [][]string) []preflight.Finding {
 	return byCheck(all)
 }
 
+// SingleReplicas returns the workloads that are down while their pods move from a node, wherever these go.
+func SingleReplicas(a workload.Account, node string) []preflight.Finding {
+	if names := single(a)[node]; len(names) > 0 {
+		return []preflight.Finding{found(singleReplicas, node, strings.Join(names, ", "))}
+	}
+	return nil
+}
+
 // Lasts reports whether a finding of Outages is about pods that stay down until their node returns.
 func Lasts(f preflight.Finding) bool { return f.Check == pinnedPods.Name || f.Check == noRoom.Name }
 
