@@ -66,5 +66,5 @@ func (c *Cluster) keyPlaces(b Backup) string {
 	if len(files) == 0 {
 		return "A restore needs the private key of " + strings.Join(b.Recipients, " or of ") + "."
 	}
-	return "Keep a copy of the backup key away from this computer. No backup can be restored without it:\n  " + strings.Join(files, "\n  or ")
+	return "Keep a copy of a backup key away from this computer. A restore needs:\n  " + strings.Join(files, "\n  or ")
 }

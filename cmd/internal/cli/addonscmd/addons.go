@@ -162,13 +162,13 @@ func setAddons(s console.Streams, flags session.Flags, names []string, on bool) 
 	if err != nil {
 		return err
 	}
-	next := "`muster apply` changes the cluster"
+	next := "`muster apply` changes the cluster, or `muster init` installs it"
 	if b, err := bundles.Open(flags.Bundle, inv.Kubernetes); err == nil && on {
 		if missing := addons.Missing(inv, b); missing != nil {
-			next = "`muster bundle build` adds it to the bundle, and then `muster apply` changes the cluster"
+			next = "`muster bundle build` adds it to the bundle, and then " + next
 		}
 	}
-	says := fmt.Sprintf("%s is changed. Next: %s.", flags.File, next)
+	says := fmt.Sprintf("%s is changed.\n%s", flags.File, prose.Paragraph("Next: "+next+"."))
 	registry, needs := inv.Addon(catalogue.Registry)
 	if _, has := inv.Addon(catalogue.LocalPath); needs && !has && len(registry.Options["storageClass"]) == 0 {
 		says += "\n" + prose.Paragraph("The add-on registry needs a default StorageClass. If the cluster has none, run `muster addons enable local-path` first.")

@@ -130,7 +130,7 @@ func (s sshSetup) confirm(ctx context.Context, unknown []*ssh.HostKeyUnknownErro
 	}
 	console.PrintFolded(s.Out, "On the machine's own console, `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` prints the right one (other types likewise).")
 	if !console.OnTerminal() {
-		return errors.New("unknown host keys can only be confirmed in a terminal: in a script, add them to known_hosts first, for example with ssh-keyscan")
+		return fmt.Errorf("unknown host keys can only be confirmed in a terminal: in a script, add them to %s first, for example with ssh-keyscan", unknown[0].File)
 	}
 	answer, err := console.AskLine(ctx, "Are all of them right (yes/no)? ")
 	if err != nil {
