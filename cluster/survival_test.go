@@ -52,15 +52,15 @@ func TestSurvival(t *testing.T) {
 		"two sites": {roles: three, zones: "aab", want: "survives the loss of one control plane; " +
 			"losing zone a would lose the quorum: 1 of 3 voting members would answer, and 2 are needed"},
 		"one is down": {roles: three, silent: []string{"h-3"}, dead: []string{"h-3"},
-			want: "would not survive the loss of h-1 or h-2: etcd has 2 of 3 members and needs 2: bring h-3 back first"},
+			want: "would not survive the loss of h-1 or h-2: etcd has 2 of 3 members and needs 2: start or repair h-3 first"},
 		"two are down": {roles: three, silent: []string{"h-2", "h-3"}, dead: []string{"h-1", "h-2", "h-3"},
-			want: "does not serve its API: etcd has 1 of 3 members and needs 2: bring h-2 or h-3 back first"},
+			want: "does not serve its API: etcd has 1 of 3 members and needs 2: start or repair h-2 or h-3 first"},
 		"one API server is ready": {roles: three, dead: []string{"h-1", "h-3"}, want: "would not survive the loss of h-2: no other API server is ready"},
 		"no API server is ready":  {roles: three, dead: []string{"h-1", "h-2", "h-3"}, want: "does not serve its API: no API server is ready"},
 		"one":                     {roles: []string{both}, want: "has one control plane, h-1"},
 		"one, and etcd apart":     {roles: []string{"control-plane", "etcd", "etcd", "etcd"}, want: "has one control plane, h-1"},
 		"one, and etcd apart is down": {roles: []string{"control-plane", "etcd", "etcd", "etcd"}, silent: []string{"h-2"},
-			want: "has one control plane, and would not survive the loss of h-1 or h-3 or h-4: etcd has 2 of 3 members and needs 2: bring h-2 back first"},
+			want: "has one control plane, and would not survive the loss of h-1 or h-3 or h-4: etcd has 2 of 3 members and needs 2: start or repair h-2 first"},
 		"etcd on one of three": {roles: []string{both, "control-plane", "control-plane"}, want: "would not survive the loss of h-1: etcd has one member"},
 	} {
 		t.Run(name, func(t *testing.T) {

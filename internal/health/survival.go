@@ -79,7 +79,7 @@ func quorumText(members []etcd.Member) string {
 	}
 	text := fmt.Sprintf("etcd has %d of %d members and needs %d", up, all, all/2+1)
 	if len(down) > 0 {
-		text += ": bring " + strings.Join(down, " or ") + " back first"
+		text += ": start or repair " + strings.Join(down, " or ") + " first"
 	}
 	return text
 }

@@ -43,7 +43,7 @@ func TestPrintStatus(t *testing.T) {
 		{Name: "cp-1", Healthy: true, Leader: true, DBSize: 25e6}, {Name: "cp-2"}, {Name: "db-1", Healthy: true, DBSize: 25e6},
 	}}
 	servers := []cluster.APIServer{{Host: "cp-1", State: balancer.Ready, ReadyOn: 3, Nodes: 4}, {Host: "cp-2", State: balancer.Dead, Nodes: 4}}
-	risk := &cluster.Survival{Serves: true, Needed: []string{"cp-1", "db-1"}, ControlPlanes: 2, Reason: "etcd has 2 of 3 members and needs 2: bring cp-2 back first"}
+	risk := &cluster.Survival{Serves: true, Needed: []string{"cp-1", "db-1"}, ControlPlanes: 2, Reason: "etcd has 2 of 3 members and needs 2: start or repair cp-2 first"}
 	for name, st := range map[string]cluster.Status{
 		"status":     {Cluster: "demo", Hosts: hosts, Survival: &cluster.Survival{Serves: true, Survives: true, ControlPlanes: 3}},
 		"status-ill": {Cluster: "demo", Hosts: append(hosts, ill...), Survival: risk, Etcd: members, APIServers: servers},
