@@ -49,12 +49,17 @@ func lasting(heading string, outages []preflight.Finding) string {
 	return heading + "\n  - " + strings.Join(prose.FirstLines(lines, most), "\n  - ")
 }
 
+// passing returns the outages that end when their pods have started on other nodes.
+func passing(outages []preflight.Finding) []preflight.Finding {
+	return slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts)
+}
+
 const whileAway = "These pods are down until their node returns:"
 
 // acceptOutages names what is down while some nodes are away in turn. If that is for more than a moment it asks, where there is a person.
 func (c *Cluster) acceptOutages(ctx context.Context, r *Result, nodes []string) error {
 	outages := r.Before.outagesInTurn(nodes)
-	c.found(slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts))
+	c.found(passing(outages))
 	text := lasting(whileAway, outages)
 	r.Question = &Question{Text: cmp.Or(text, "All checks have passed."), Optional: true}
 	if text == "" || c.Options.DryRun {

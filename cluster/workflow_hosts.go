@@ -41,7 +41,7 @@ func (c *Cluster) Remove(ctx context.Context, g Remove) (Result, error) {
 // outagesWithout lists the pods that cannot run without some hosts, and returns those that are down only while they move.
 func (s State) outagesWithout(hosts []string) (stranded string, brief []preflight.Finding) {
 	outages := upgrade.Outages(s.afterMoves(), [][]string{hosts})
-	return lasting("These pods cannot start on the other nodes:", outages), slices.DeleteFunc(slices.Clone(outages), upgrade.Lasts)
+	return lasting("These pods cannot start on the other nodes:", outages), passing(outages)
 }
 
 func (c *Cluster) planRemoval(ctx context.Context, g Remove) (Result, error) {

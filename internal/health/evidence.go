@@ -170,10 +170,11 @@ func (l *look) addLostData() {
 // explainErased gives the remedy for a lost disk to the bare hosts on which a kubelet has run, and names their volumes.
 func (l *look) explainErased() {
 	for _, h := range l.status.Hosts {
-		if !h.Bare() || h.Version == "" {
+		bare := slices.IndexFunc(h.Findings, func(f diagnose.Finding) bool { return f.Fault == fault.NotInstalled })
+		if bare < 0 || h.Version == "" {
 			continue
 		}
-		f := &h.Findings[slices.IndexFunc(h.Findings, func(f diagnose.Finding) bool { return f.Fault == fault.NotInstalled })]
+		f := &h.Findings[bare]
 		f.Remedy = fmt.Sprintf("the host is a node of the cluster, so it has lost its disk or was reinstalled: run `muster replace %s`", h.Name)
 		var claims []string
 		for _, v := range l.status.Volumes {

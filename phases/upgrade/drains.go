@@ -48,9 +48,7 @@ func Outages(a workload.Account, turns [][]string) []preflight.Finding {
 			single[s.Node] = slices.DeleteFunc(single[s.Node], func(text string) bool { return strings.HasPrefix(text, s.Workload+" ") })
 		}
 		for _, node := range nodes {
-			if names := single[node]; len(names) > 0 {
-				all = append(all, found(singleReplicas, node, strings.Join(names, ", ")))
-			}
+			all = append(all, listed(singleReplicas, node, single[node])...)
 		}
 	}
 	return byCheck(all)
@@ -58,10 +56,15 @@ func Outages(a workload.Account, turns [][]string) []preflight.Finding {
 
 // SingleReplicas returns the workloads that are down while their pods move from a node, wherever these go.
 func SingleReplicas(a workload.Account, node string) []preflight.Finding {
-	if names := single(a)[node]; len(names) > 0 {
-		return []preflight.Finding{found(singleReplicas, node, strings.Join(names, ", "))}
+	return listed(singleReplicas, node, single(a)[node])
+}
+
+// listed returns one finding with all names, or none if there is no name.
+func listed(c check, node string, names []string) []preflight.Finding {
+	if len(names) == 0 {
+		return nil
 	}
-	return nil
+	return []preflight.Finding{found(c, node, strings.Join(names, ", "))}
 }
 
 // Lasts reports whether a finding of Outages is about pods that stay down until their node returns.
@@ -132,17 +135,9 @@ func losses(node string, pods []*workload.Pod) []preflight.Finding {
 			data = append(data, fmt.Sprintf("%s (%s)", p, strings.Join(volumes, ", ")))
 		}
 	}
-	var all []preflight.Finding
-	for _, l := range []struct {
-		check
-		names []string
-	}{{unmanagedPods, unmanaged}, {localData, data}} {
-		if len(l.names) > 0 {
-			slices.Sort(l.names)
-			all = append(all, found(l.check, node, strings.Join(l.names, ", ")))
-		}
-	}
-	return all
+	slices.Sort(unmanaged)
+	slices.Sort(data)
+	return append(listed(unmanagedPods, node, unmanaged), listed(localData, node, data)...)
 }
 
 // single returns the workloads whose ready pods are all on one node, and that a drain evicts
