@@ -102,7 +102,7 @@ func explainKnownKeys(c *session.Session, rotating bool) {
 	if rotating {
 		abort = "  muster certs rotate-ca --abort               # it knows the new CA keys, too\n"
 	}
-	c.Say("the removed control plane had the keys of the cluster. Only if others may read its disk, or may have read it, replace them:")
+	c.Say("the removed control plane had the keys of the cluster. If others may have access to its disk or have copied the keys, replace them:")
 	fmt.Fprint(c.People, abort+
 		"  muster secrets rotate\n"+
 		"  muster certs rotate-ca --service-accounts\n"+
