@@ -79,7 +79,7 @@ func (g Revoke) plan(c *Cluster, s State) (plan.Plan, error) {
 	record := plan.Task{Host: joined.ControlPlane().Name, Phase: phase, Part: "record", Steps: entries}
 	p := plan.Plan{Cluster: c.Inventory.Cluster, Tasks: []plan.Task{record}}
 	for _, h := range joined.ControlPlanes() {
-		p.Tasks = append(p.Tasks, plan.Task{Host: h.Name, Phase: phase, Part: "refuse", Steps: files, Needs: []plan.ID{record.ID()}})
+		p.Tasks = append(p.Tasks, plan.Task{Host: h.Name, Phase: phase, Part: "authorization", Steps: files, Needs: []plan.ID{record.ID()}})
 	}
 	return p.Without(s.isLeftOut), nil
 }

@@ -101,7 +101,7 @@ func TestRemoveAgain(t *testing.T) {
 				if err != nil {
 					t.Errorf("%s, of %d, dead %t: %v", name, size, dead, err)
 				}
-				if !has(p, "cp-1/reset/node-cp-2") || !has(p, "cp-3/reset/refuse") || has(p, "cp-2/reset/refuse") {
+				if !has(p, "cp-1/reset/node-cp-2") || !has(p, "cp-3/reset/revoke") || has(p, "cp-2/reset/revoke") {
 					t.Errorf("%s, of %d, dead %t: the plan has %v", name, size, dead, ids(p))
 				}
 				if has(p, "cp-1/reset/drain-cp-2") && s.Facts["cp-2"].Cluster == "" {

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-project/muster/internal/testutil/phasestest"
 	"github.com/muster-project/muster/phases"
 	"github.com/muster-project/muster/phases/addons"
+	"github.com/muster-project/muster/phases/kubelet"
 	"github.com/muster-project/muster/plan"
 	"github.com/muster-project/muster/templates"
 )
@@ -38,7 +39,7 @@ func apply(t *testing.T, w *steptest.World, tasks []plan.Task) []string {
 	t.Helper()
 	var changed []string
 	for _, task := range tasks {
-		if task.Part == "hold" {
+		if task.Part == kubelet.HoldPart {
 			continue
 		}
 		for _, s := range task.Steps {
@@ -157,7 +158,7 @@ func TestHold(t *testing.T) {
 	}{{[]string{noPolicies}, false}, {nil, true}, {[]string{"addons: [metrics-server]"}, true}, {[]string{noPolicies}, false}} {
 		hosts := 0
 		for _, task := range planned(t, phasestest.Cluster(t, append(phasestest.OneAndTwo(), test.lines...)...)) {
-			if task.Part != "hold" {
+			if task.Part != kubelet.HoldPart {
 				continue
 			}
 			hosts++

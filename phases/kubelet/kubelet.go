@@ -42,7 +42,7 @@ func (Phase) About() string { return "run the kubelets, which register their nod
 func Task(host string) plan.ID { return plan.Task{Host: host, Phase: "kubelet"}.ID() }
 
 // HoldPart is the part of the task of phase addons that holds the connections of pods until NetworkPolicies apply.
-const HoldPart = "hold"
+const HoldPart = "policies-at-boot"
 
 // Installed is the ID of the task that uploads a host's kubelet.
 func Installed(host string) plan.ID {

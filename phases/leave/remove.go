@@ -209,7 +209,7 @@ func (r *removal) refuse(hosts []Host) ([]plan.Task, error) {
 		files = append(files, renewal.Refuse(h.Name))
 	}
 	for _, server := range r.cluster.ControlPlanes() {
-		r.tasks = append(r.tasks, plan.Task{Host: server.Name, Phase: Phase, Part: "refuse", Steps: files, Needs: r.nodes})
+		r.tasks = append(r.tasks, plan.Task{Host: server.Name, Phase: Phase, Part: "revoke", Steps: files, Needs: r.nodes})
 	}
 	return r.tasks, nil
 }
