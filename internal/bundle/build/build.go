@@ -21,9 +21,9 @@ import (
 )
 
 // Build builds the artifacts that o selects and returns the bundle that contains
-// them. Other artifacts that are in the bundle stay in it. Missing tools and too
-// little disk space are reported before anything is built. If Build fails or ctx
-// ends, the bundle is unchanged, and finished artifacts are in the cache.
+// them. Other artifacts that are in the bundle stay in it, and so do its patches.
+// Missing tools and too little disk space are reported before anything is built. If Build
+// fails or ctx ends, the bundle is unchanged, and finished artifacts are in the cache.
 func Build(ctx context.Context, o Options) (*bundle.Bundle, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -36,6 +36,10 @@ func Build(ctx context.Context, o Options) (*bundle.Bundle, error) {
 func buildAll(ctx context.Context, o Options, all []recipe) (*bundle.Bundle, error) {
 	recipes, err := selectRecipes(all, o)
 	if err != nil {
+		return nil, err
+	}
+	recipes = withoutPatched(ctx, o, recipes)
+	if err := o.checkSource(recipes); err != nil {
 		return nil, err
 	}
 	w, err := newWorkshop(ctx, o)

@@ -3,6 +3,7 @@
 package build
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,8 @@ func kubernetesPrograms(version string) recipe {
 		diskMiB: 5000,
 	}
 }
+
+func (r recipe) isKubernetes() bool { return cmp.Or(r.plain, r.name) == "kubernetes" }
 
 // upstream is a program of Kubernetes as a file of its own.
 func upstream(name string) program { return program{name, "k8s.io/kubernetes/cmd/" + name} }

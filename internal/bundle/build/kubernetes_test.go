@@ -22,7 +22,6 @@ func TestVersionOfKubernetes(t *testing.T) {
 		{kubernetes.Releases()[1].Version, "", ""},
 		{"1.35.4", "", ""}, // of the first release
 		{other, "/mnt/releases", ""},
-		{other, "", "the nearest that muster builds is " + newest.Version + "; others of " + newest.Minor() + " need official release files (--from"},
 		{"1.2.3", "/mnt/releases", "the nearest version is " + kubernetes.Releases()[2].Version},
 		{newest.Minor(), "", "want MAJOR.MINOR.PATCH, such as " + newest.Version},
 		{"v" + newest.Version, "", "want MAJOR.MINOR.PATCH, such as " + newest.Version},

@@ -28,8 +28,8 @@ type Options struct {
 	// Cache keeps finished artifacts. Empty: muster/bundle in the user's cache
 	// directory.
 	Cache string
-	// Kubernetes is the version of Kubernetes in the bundle. With From it may be any
-	// that kubernetes.Supported accepts. Empty: the newest that muster builds.
+	// Kubernetes is the version of Kubernetes in the bundle. With From, or if the bundle has it
+	// already, it may be any that kubernetes.Supported accepts. Empty: the newest that muster builds.
 	Kubernetes string
 	// Out is the bundle's directory. A bundle that is already there is
 	// updated. Empty: DefaultOut.
@@ -154,19 +154,24 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// checkVersion returns an error if there is no way to the version of Kubernetes.
+// checkVersion returns an error if muster cannot install the version of Kubernetes.
 func (o Options) checkVersion() error {
 	near := kubernetes.Nearest(o.Kubernetes)
 	switch {
-	case sourceOf(o.Kubernetes).Version == o.Kubernetes:
-		return nil
 	case near.Minor() == strings.TrimPrefix(o.Kubernetes, "v"), strings.HasPrefix(o.Kubernetes, "v"+near.Minor()+"."):
 		return fmt.Errorf("invalid Kubernetes version %q: want MAJOR.MINOR.PATCH, such as %s", o.Kubernetes, near.Version)
 	case !kubernetes.Supported(o.Kubernetes):
 		return fmt.Errorf("unsupported Kubernetes version %q: this muster installs %s; the nearest version is %s", o.Kubernetes, kubernetes.Minors(), near.Version)
-	case o.From == "":
-		return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, or `muster bundle patch kubernetes=%[1]s`)",
-			o.Kubernetes, near.Version, near.Minor())
 	}
 	return nil
+}
+
+// checkSource returns an error if a recipe is for a version of Kubernetes that has neither sources nor release files.
+func (o Options) checkSource(recipes []recipe) error {
+	near := sourceOf(o.Kubernetes)
+	if o.From != "" || near.Version == o.Kubernetes || !slices.ContainsFunc(recipes, recipe.isKubernetes) {
+		return nil
+	}
+	return fmt.Errorf("version %s of Kubernetes: the nearest that muster builds is %s; others of %s need official release files (--from, or `muster bundle patch kubernetes=%[1]s`)",
+		o.Kubernetes, near.Version, near.Minor())
 }

@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
+	"golang.org/x/mod/semver"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/muster-project/muster/internal/bundle"
@@ -139,4 +141,27 @@ func (b builder) copyRest(ctx context.Context, base *bundle.Bundle, replaced []r
 		}
 	}
 	return rest, nil
+}
+
+// withoutPatched leaves out the recipes for which the bundle has a patch that is not damaged.
+func withoutPatched(ctx context.Context, o Options, recipes []recipe) []recipe {
+	old, err := bundle.Open(o.Out)
+	if err != nil {
+		return recipes // the build replaces the bundle, and says why
+	}
+	faults := sync.OnceValue(func() []bundle.Fault { return old.Verify(ctx) })
+	return slices.DeleteFunc(recipes, func(r recipe) bool {
+		a, err := old.Lookup(r.name)
+		return err == nil && o.isPatch(a, r) && !slices.ContainsFunc(faults(), func(f bundle.Fault) bool { return f.Artifact == a.Name })
+	})
+}
+
+// isPatch reports whether an artifact is the wanted version of Kubernetes and cannot be built, or a later patch
+// release of another program than the one that the recipe pins.
+func (o Options) isPatch(a bundle.Artifact, r recipe) bool {
+	if r.isKubernetes() {
+		return a.Version == r.version && o.checkSource([]recipe{r}) != nil
+	}
+	has, pinned := "v"+a.Version, "v"+r.version
+	return strings.HasPrefix(a.Module, releasedPrefix) && semver.MajorMinor(has) == semver.MajorMinor(pinned) && semver.Compare(has, pinned) > 0
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/muster-project/muster/internal/bundle/build"
 	"github.com/muster-project/muster/internal/bundle/bundles"
 	"github.com/muster-project/muster/internal/catalogue"
-	"github.com/muster-project/muster/internal/kube/kubernetes"
 	"github.com/muster-project/muster/internal/text/prose"
 	"github.com/muster-project/muster/internal/version"
 	"github.com/muster-project/muster/internal/version/buildinfo"
@@ -77,8 +76,8 @@ func complete(ctx context.Context, s console.Streams, b *bundle.Bundle, inv inve
 	}
 	slices.Sort(wanted)
 	_, err := build.Build(ctx, build.Options{
-		Kubernetes: kubernetes.Nearest(b.Kubernetes()).Version, // the bundle may have a patch release
-		Out:        b.Dir(), Only: slices.Compact(wanted), IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s),
+		Kubernetes: b.Kubernetes(), Out: b.Dir(), Only: slices.Compact(wanted),
+		IgnoreTree: true, Download: true, Architectures: architectures, Progress: BuildProgress(s),
 	})
 	return true, err
 }
