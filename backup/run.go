@@ -13,6 +13,7 @@ import (
 const LastRun = "last-run.json"
 
 // Request is the name of an empty file in the directory of the backups. The next run deletes it, and its backup is Manual.
+// A run that has already begun stops repeating its attempts.
 // The unit cannot find out who has started it: systemd sets TRIGGER_UNIT only since version 252.
 const Request = "manual-request"
 

@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/muster-project/muster/internal/backups"
@@ -13,13 +14,13 @@ import (
 // busyBackups is a control plane whose backup has already begun, and will fail. The next one succeeds.
 type busyBackups struct {
 	ended     int
-	requested int // the run that is manual
+	requested []int // the runs that have found a request
 }
 
 func (b *busyBackups) Run(_ context.Context, _ string, argv ...string) ([]byte, error) {
 	switch argv[1] {
 	case "/var/lib/muster-backup/manual-request":
-		b.requested = b.ended + 1
+		b.requested = append(b.requested, b.ended+1)
 		return nil, nil
 	case "is-active":
 		return []byte("activating\n"), nil
@@ -36,7 +37,7 @@ func TestNewBackupFollowsOneThatHasBegun(t *testing.T) {
 	if made, err := backups.CreateOn(t.Context(), host, "cp-1"); err != nil || !made.Restorable {
 		t.Errorf("got %+v, %v", made, err)
 	}
-	if host.requested != 2 {
-		t.Errorf("run %d is marked as manual, want the second", host.requested)
+	if !slices.Equal(host.requested, []int{1, 2}) {
+		t.Errorf("runs %v find a request, want the first, so that it gives up, and the second, so that it is manual", host.requested)
 	}
 }

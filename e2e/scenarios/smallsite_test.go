@@ -5,6 +5,7 @@
 package scenarios
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -82,11 +83,14 @@ func TestSmallSite(t *testing.T) {
 	stage(t, "new addresses", func(t *testing.T) {
 		const next = "10.77.0.109"
 		u.move(t, "10.77.0.", "10.77.0.1")
+		// A scheduled backup begins now, and keeps trying the former addresses of etcd.
+		u.on(t, "cp-1", `printf '[Timer]\nOnActiveSec=1\nAccuracySec=1\nUnit=muster-backup.service\n' >/run/systemd/system/now.timer && systemctl start now.timer`)
 		u.edit(t, "vip: "+vip, "vip: "+next)
 		for _, at := range []string{"cert  ", "etcd  ", "kubelet  "} {
 			u.killAt(t, at, "apply")
 		}
 		t.Log(u.muster(t, "apply"))
+		u.on(t, "cp-1", "journalctl -u muster-backup | grep 'trying again'")
 		u.siteWorks(t)
 		conn, err := u.lab.Dial(t.Context(), next+":6443")
 		must(t, err)
@@ -128,7 +132,11 @@ func (u *user) siteWorks(t *testing.T) {
 	if got := u.kubectl(t, "exec", "ledger-0", "--", "cat", "/data/table"); got != "orders" {
 		t.Errorf("the volume has %q", got)
 	}
-	t.Log(u.muster(t, "backup", "create"))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // a scheduled backup that fails would go on for 15
+	defer cancel()
+	if r := u.runIn(ctx, t, "", nil, "muster", "backup", "create"); r.code != 0 {
+		t.Errorf("backup create: %s", r)
+	}
 	if r := u.muster(t, "plan"); !strings.Contains(r.stdout, "nothing would change") {
 		t.Errorf("plan: %s", r)
 	}

@@ -46,16 +46,19 @@ func (c *Cluster) CreateOnFirst(ctx context.Context, servers []string) (Backup, 
 
 // CreateOn creates a backup on a control plane. It starts the same unit as the timer, so that two do not run side by side.
 func CreateOn(ctx context.Context, r query.Runner, host string) (Backup, error) {
+	request := func() {
+		_, _ = r.Run(ctx, host, "touch", templates.BackupDir+"/"+backup.Request) // the run reports what is wrong with the directory
+	}
 	// A run that has already begun may lack the last writes, and fails if a restore has replaced its keys. Starting it waits for its end.
 	if state, _ := r.Run(ctx, host, "systemctl", "is-active", templates.BackupService); strings.TrimSpace(string(state)) == "activating" {
+		request()
 		_, _ = r.Run(ctx, host, "systemctl", "start", templates.BackupService)
 	}
 	before, err := query.Snapshots(ctx, r, host)
 	if err != nil {
 		return Backup{}, err
 	}
-	// Without the mark it counts as a scheduled one. The run reports what is wrong with the directory.
-	_, _ = r.Run(ctx, host, "touch", templates.BackupDir+"/"+backup.Request)
+	request()
 	_, failed := r.Run(ctx, host, "systemctl", "start", templates.BackupService)
 	found, err := query.Snapshots(ctx, r, host)
 	if err != nil {

@@ -70,7 +70,7 @@ func (c *command) backup(ctx context.Context, conf backup.Config) error {
 		return err
 	}
 	defer unlock()
-	run, err := create(ctx, conf)
+	run, err := create(ctx, conf, c.log)
 	// Earlier backups are copied even if there is no new one.
 	err = errors.Join(err, copyToAll(ctx, conf, &run, copyTo))
 	if run.Backup == nil {
@@ -80,16 +80,17 @@ func (c *command) backup(ctx context.Context, conf backup.Config) error {
 }
 
 // create makes a backup and deletes old ones. The error is the Problem of the run.
-func create(ctx context.Context, conf backup.Config) (backup.Run, error) {
+func create(ctx context.Context, conf backup.Config, log io.Writer) (backup.Run, error) {
 	run := backup.Run{Schema: backup.Schema, Host: conf.Host, Copies: []backup.Copied{}}
 	prune := func() error {
 		return backup.PruneBy(ctx, backup.Directory(conf.Directory), conf.Cluster, func(all []backup.Entry) []backup.Entry { return retained(conf, all) })
 	}
-	manual := os.Remove(filepath.Join(conf.Directory, backup.Request)) == nil
+	request := filepath.Join(conf.Directory, backup.Request)
+	manual := os.Remove(request) == nil
 	// Also before, so that a lower keep frees a full disk. What cannot be deleted is tried again
 	// below, and reported there.
 	_ = prune()
-	entry, err := repeated(ctx, func() (backup.Entry, error) { return makeBackup(ctx, conf, manual) })
+	entry, err := repeated(ctx, request, log, func() (backup.Entry, error) { return makeBackup(ctx, conf, manual) })
 	if err == nil {
 		run.Backup = &entry
 		if !entry.Restorable {
@@ -124,18 +125,23 @@ const triggerEnv = "TRIGGER_UNIT"
 
 // repeated calls a function once or, in a run that a timer has started, until it succeeds or for a
 // quarter of an hour: the next run is hours later, and no member of etcd may answer while a cluster
-// starts. It does not repeat after a full disk.
-func repeated[T any](ctx context.Context, f func() (T, error)) (T, error) {
+// starts. It does not repeat after a full disk, or once the file request exists: a manual backup waits for this run.
+func repeated(ctx context.Context, request string, log io.Writer, f func() (backup.Entry, error)) (backup.Entry, error) {
 	if os.Getenv(triggerEnv) == "" {
 		return f()
 	}
-	return backoff.Retry(ctx, func() (T, error) {
-		result, err := f()
-		if errors.As(err, new(*atomicfile.NoSpaceError)) { // each attempt could fill the disk of etcd again
+	pauses := backoff.NewExponentialBackOff()
+	pauses.MaxInterval = 10 * time.Second
+	return backoff.Retry(ctx, func() (backup.Entry, error) {
+		entry, err := f()
+		full := errors.As(err, new(*atomicfile.NoSpaceError)) // each attempt could fill the disk of etcd again
+		if _, absent := os.Stat(request); err != nil && (full || absent == nil) {
 			err = backoff.Permanent(err)
 		}
-		return result, err
-	}, backoff.WithMaxElapsedTime(15*time.Minute))
+		return entry, err
+	}, backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(15*time.Minute), backoff.WithNotify(func(err error, _ time.Duration) {
+		fmt.Fprintln(log, "muster-etcd: trying again after:", err)
+	}))
 }
 
 // writeResult sets the time of the run, and writes the files that others read: the run, and the metrics.

@@ -103,34 +103,39 @@ func backupConfig(t *testing.T, c etcd.Config) (backup.Config, string, *age.X255
 	return conf, file, key
 }
 
-// A person who creates a backup learns at once that it fails.
+// The first attempt fails, and a second one would succeed.
 func TestRepeated(t *testing.T) {
-	for timer, want := range map[string]int{"": 1, "muster-backup.timer": 2} {
-		t.Setenv(triggerEnv, timer)
-		calls := 0
-		_, err := repeated(t.Context(), func() (int, error) {
-			if calls++; calls == 1 {
-				return 0, errors.New("does not answer")
+	const timer = "muster-backup.timer"
+	silent := errors.New("does not answer")
+	for _, c := range []struct {
+		name, trigger string
+		first         error
+		requested     bool // a manual backup, during the first attempt
+		repeats       bool
+	}{
+		{name: "a scheduled backup", trigger: timer, first: silent, repeats: true},
+		{name: "a manual backup", first: silent},
+		{name: "a full disk", trigger: timer, first: &atomicfile.NoSpaceError{}},
+		{name: "a manual backup waits", trigger: timer, first: silent, requested: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Setenv(triggerEnv, c.trigger)
+			request := filepath.Join(t.TempDir(), backup.Request)
+			var log strings.Builder
+			calls := 0
+			_, err := repeated(t.Context(), request, &log, func() (backup.Entry, error) {
+				if calls++; calls > 1 {
+					return backup.Entry{}, nil
+				}
+				if c.requested {
+					return backup.Entry{}, errors.Join(c.first, os.WriteFile(request, nil, 0o600))
+				}
+				return backup.Entry{}, c.first
+			})
+			if (calls == 2) != c.repeats || errors.Is(err, c.first) == c.repeats || strings.Contains(log.String(), c.first.Error()) != c.repeats {
+				t.Errorf("%d calls, error %v, log %q", calls, err, &log)
 			}
-			return 0, nil
 		})
-		if calls != want || (err == nil) != (want == 2) {
-			t.Errorf("started by %q: %d calls, %v", timer, calls, err)
-		}
-	}
-}
-
-func TestFullDisksAreNotTriedAgain(t *testing.T) {
-	t.Setenv(triggerEnv, "muster-backup.timer")
-	calls := 0
-	_, err := repeated(t.Context(), func() (int, error) {
-		if calls++; calls == 1 {
-			return 0, &atomicfile.NoSpaceError{}
-		}
-		return 0, nil
-	})
-	if calls != 1 || err == nil {
-		t.Errorf("%d calls, %v", calls, err)
 	}
 }
 
