@@ -47,6 +47,8 @@ type Cluster struct {
 	operator operatorKeys
 	// sealed keeps plans from decrypting the user's files, and from reading archives of images.
 	sealed bool
+	// withoutAPI keeps a workflow from waiting for API servers that cannot answer.
+	withoutAPI bool
 	// changedKeys are those of the inventory that a workflow applies.
 	changedKeys []string
 	// membersRead is when the members of pools were last requested.

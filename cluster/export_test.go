@@ -12,7 +12,9 @@ import (
 )
 
 // ObserveWith is Observe with other connections than those of a pool.
-var ObserveWith = observeWithFirewalls
+func ObserveWith(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {
+	return observer{pool: p, inv: inv, leaveOut: leaveOut}.observeWithFirewalls(ctx, hosts)
+}
 
 // Ways returns the connections that TryPorts tries.
 func (c *Cluster) Ways(hosts ...string) []facts.Way { return c.ways(State{}, hosts) }

@@ -128,7 +128,8 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	if b := c.Pool.Bundle; b != nil {
 		read.Go(func() { bundled.Bundle, bundled.NoBundle = b.Etcd() }) // which unpacks the program
 	}
-	s, err := observeWithFirewalls(ctx, query.ReadOnly{Pool: c.Pool}, c.Inventory, c.LeaveOut, query.Involved(c.Inventory, hosts))
+	o := observer{pool: query.ReadOnly{Pool: c.Pool}, inv: c.Inventory, leaveOut: c.LeaveOut, withoutAPI: c.withoutAPI}
+	s, err := o.observeWithFirewalls(ctx, query.Involved(c.Inventory, hosts))
 	read.Wait()
 	s.Etcd.Bundle, s.Etcd.NoBundle = bundled.Bundle, bundled.NoBundle
 	if err != nil {
@@ -146,44 +147,53 @@ func (c *Cluster) observe(ctx context.Context, hosts ...string) (State, error) {
 	return s, nil
 }
 
+// observer asks the hosts of an inventory for a State.
+type observer struct {
+	pool       hostPool
+	inv        inventory.Inventory
+	leaveOut   func(inventory.Host, error) bool // see Cluster.LeaveOut
+	withoutAPI bool
+}
+
 // observeWithFirewalls is observe, and asks all other hosts too if one is new in a cluster with ufw or
 // firewalld: their rules need its address. Those that do not answer get them with the next apply.
-func observeWithFirewalls(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {
-	s, err := observe(ctx, p, inv, leaveOut, hosts)
+func (o observer) observeWithFirewalls(ctx context.Context, hosts []string) (State, error) {
+	s, err := o.observe(ctx, hosts)
 	var joins, firewalls bool
 	for _, f := range s.Facts {
 		joins, firewalls = joins || f.Cluster == "", firewalls || len(f.System.Firewalls) > 0
 	}
-	if err != nil || !joins || !firewalls || len(hosts) == len(inv.Hosts) || s.Running(inv) != nil {
+	if err != nil || !joins || !firewalls || len(hosts) == len(o.inv.Hosts) || s.Running(o.inv) != nil {
 		return s, err
 	}
-	optional := func(h inventory.Host, err error) bool {
-		return !slices.Contains(hosts, h.Name) || leaveOut != nil && leaveOut(h, err)
+	all := o
+	all.leaveOut = func(h inventory.Host, err error) bool {
+		return !slices.Contains(hosts, h.Name) || o.leaveOut != nil && o.leaveOut(h, err)
 	}
-	s, err = observe(ctx, p, inv, optional, inv.Names())
+	s, err = all.observe(ctx, o.inv.Names())
 	maps.DeleteFunc(s.LeftOut, func(name string, _ error) bool { return !slices.Contains(hosts, name) })
 	return s, err
 }
 
-func observe(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut func(inventory.Host, error) bool, hosts []string) (State, error) {
+func (o observer) observe(ctx context.Context, hosts []string) (State, error) {
 	s := State{LeftOut: make(map[string]error), Time: time.Now()}
 	fatal := func(err error) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		return s.leaveOut(inv, leaveOut, err)
+		return s.leaveOut(o.inv, o.leaveOut, err)
 	}
-	if err := fatal(p.Reach(ctx, hosts)); err != nil {
+	if err := fatal(o.pool.Reach(ctx, hosts)); err != nil {
 		return s, err
 	}
 	hosts = s.remaining(hosts)
 	asked, stop := context.WithCancel(ctx)
 	defer stop()
 	var listed sync.WaitGroup
-	listed.Go(func() { s.list(asked, p, inv, hosts) }) // needs no muster-node
-	err := fatal(p.Connect(ctx, hosts))
+	listed.Go(func() { o.list(asked, &s, hosts) }) // needs no muster-node
+	err := fatal(o.pool.Connect(ctx, hosts))
 	if err == nil {
-		s.Facts, err = p.Facts(ctx, s.remaining(hosts))
+		s.Facts, err = o.pool.Facts(ctx, s.remaining(hosts))
 		err = fatal(noFacts(err))
 	} else {
 		stop()
@@ -196,13 +206,17 @@ func observe(ctx context.Context, p hostPool, inv inventory.Inventory, leaveOut 
 // list asks those of the hosts that can answer for the nodes, the members of etcd and
 // the machines that have left. What is not answered in time stays nil, as a cluster is
 // repaired without it.
-func (s *State) list(ctx context.Context, r Runner, inv inventory.Inventory, hosts []string) {
+func (o observer) list(ctx context.Context, s *State, hosts []string) {
+	r, inv := o.pool, o.inv
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	with := func(role inventory.Role) []string {
 		return slices.DeleteFunc(inventory.Names(inv.WithRole(role)), func(name string) bool { return !slices.Contains(hosts, name) })
 	}
-	control := with(inventory.ControlPlane)
+	var control []string
+	if !o.withoutAPI {
+		control = with(inventory.ControlPlane)
+	}
 	var asked sync.WaitGroup
 	asked.Go(func() { s.Nodes, s.NoNodes = query.Nodes(ctx, inv, control, r) })
 	asked.Go(func() { s.APIServers = query.APIVersions(ctx, inv, control, r) })

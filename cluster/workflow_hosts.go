@@ -140,6 +140,7 @@ func (c *Cluster) planFor(ctx context.Context, g Goal, hosts ...string) (Result,
 // Recover continues etcd with the data of one host, after a question if that removes other members.
 func (c *Cluster) Recover(ctx context.Context, g Recover) (Result, error) {
 	c = c.start(ctx, AbsentOthers(g.Host))
+	c.withoutAPI = true // API servers hang while etcd has no quorum
 	r, err := c.planFor(ctx, g, g.Host)
 	if err != nil {
 		return r, unchanged(err)

@@ -155,7 +155,7 @@ func (e *UnsavedError) Error() string {
 
 // saveBeforeReset is keepBackups for a program that runs the plan of a reset itself.
 func (c *Cluster) saveBeforeReset(ctx context.Context) error {
-	s, err := observe(ctx, c.Pool, c.Inventory, NotConnected, c.Inventory.Names())
+	s, err := observer{pool: c.Pool, inv: c.Inventory, leaveOut: NotConnected}.observe(ctx, c.Inventory.Names())
 	if err != nil {
 		return unchanged(&UnsavedError{Reason: err})
 	}

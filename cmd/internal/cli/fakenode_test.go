@@ -65,6 +65,7 @@ type fakeNode struct {
 	objects  map[string]json.RawMessage
 	runs     []history.Run
 	command  string // of the last run
+	gets     int    // requests to its API server
 	undoable step.Undoable
 	files    map[string]string // that cat prints, by path
 	cluster  string            // that the host belongs to once it is installed; empty: demo
@@ -253,6 +254,7 @@ func (n *fakeNode) Handle(ctx context.Context, r protocol.Request, w *protocol.W
 	case protocol.OpPodEnd, protocol.OpRunEnd:
 		return w.Value(protocol.Ack{})
 	case protocol.OpGet:
+		n.gets++
 		if n.objects == nil {
 			return errors.New("the API server does not answer")
 		}
@@ -465,6 +467,9 @@ func fakeNodeCmd(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(json.Unmarshal([]byte(args[2]), &n.undoable))
 	case "command": // prints that of the last run
 		fmt.Fprint(ts.Stdout(), n.command)
+	case "gets": // prints their number since the last time
+		fmt.Fprintln(ts.Stdout(), n.gets)
+		n.gets = 0
 	case "secretive":
 		n.secretive = true
 	case "units":
