@@ -246,3 +246,26 @@ func TestTheDeadlineDoesNotFailABusyNodeWithoutTheAPI(t *testing.T) {
 		})
 	}
 }
+
+func TestTheDeadlineDoesNotFailABusyControlPlane(t *testing.T) {
+	silent := diagnose.Idle("kube-scheduler", context.DeadlineExceeded)
+	for _, c := range []struct {
+		name, cpuPressure string
+		deadline          time.Time
+		finding           *diagnose.Finding
+		fails             bool
+	}{
+		{"busy", "78.00", time.Now(), silent, false},
+		{"not busy", "3.00", time.Now(), silent, true},
+		{"no deadline, as in a health gate", "78.00", time.Time{}, silent, true},
+		{"the program reports an error", "78.00", time.Now(), diagnose.CannotAct("kube-scheduler", context.Canceled), true},
+	} {
+		l := newLook(inventory.Inventory{}, creating{cpuPressure: c.cpuPressure})
+		l.time = newSchedule(c.deadline, 1)
+		probes := diagnose.Probes{ProbeWork: c.finding}
+		l.excuseBusy(t.Context(), probes)
+		if (severityOf(*probes[ProbeWork]) == fault.Error) != c.fails {
+			t.Errorf("%s: %+v", c.name, probes[ProbeWork])
+		}
+	}
+}

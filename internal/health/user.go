@@ -53,7 +53,10 @@ func (l *look) tryAsUser(ctx context.Context, aims diagnose.Aims, work bool) {
 	if l.writer != "" {
 		all.Go(func() { noService = l.createService(starting, &aims) })
 		if work && l.runsAnywhere(inventory.ControlPlane, templates.ControllerManagerService) && l.runsAnywhere(inventory.ControlPlane, templates.SchedulerService) {
-			all.Go(func() { ofCluster = l.work(starting) })
+			all.Go(func() {
+				ofCluster = l.work(starting)
+				l.excuseBusy(ctx, ofCluster)
+			})
 		}
 	}
 	l.startPods(ctx)
@@ -135,6 +138,17 @@ func (l *look) work(ctx context.Context) diagnose.Probes {
 		}
 	}
 	return probes
+}
+
+// excuseBusy replaces the finding that a program has not acted before the deadline, if the control plane lacks CPU time.
+func (l *look) excuseBusy(ctx context.Context, probes diagnose.Probes) {
+	f := probes[ProbeWork]
+	if l.time == nil || f == nil || f.Fault != fault.ProgramIdle || f.Subject != "" || !l.starves(ctx, l.writer, nodePressure) {
+		return
+	}
+	f = diagnose.About("", fault.WorkUntested, "the controllers and the scheduler are not fully tested, because this host's CPUs are too busy")
+	f.Remedy = retryWithLessLoad
+	probes[ProbeWork] = f
 }
 
 // addons finds workloads of muster in kube-system that have pods, of which none is available.
@@ -265,8 +279,10 @@ func (l *look) starves(ctx context.Context, node, file string) bool {
 	return pressure.Stalls{CPU: pressure.Percent(text)}.High()
 }
 
+const retryWithLessLoad = "run `muster status` again when the node has less load"
+
 func tooBusy() *diagnose.Finding {
 	f := diagnose.NotTried("the node's CPUs are so busy that the test pod is still being created")
-	f.Remedy = "run `muster status` again when the node has less load"
+	f.Remedy = retryWithLessLoad
 	return f
 }

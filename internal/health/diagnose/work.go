@@ -41,6 +41,13 @@ func Idle(program string, err error) *Finding {
 	return f
 }
 
+// CannotAct is Idle for a program that has reported an error, and so is more than slow. Its subject is the program.
+func CannotAct(program string, err error) *Finding {
+	f := Idle(program, err)
+	f.Subject = program
+	return f
+}
+
 // TestDenied is the finding that a policy keeps muster from testing a program.
 func TestDenied(program string, err error) *Finding {
 	return found(fault.WorkUntested, program+" is not tested, because the API server denied the test object", err.Error())

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/internal/errtree"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/fault"
 	"github.com/muster-project/muster/internal/kube"
@@ -124,24 +125,36 @@ func (w work) try(ctx context.Context, a actor) *diagnose.Finding {
 	} else if err != nil {
 		return diagnose.NotCreated(a.kind, err)
 	}
+	var reported error // by the program
 	err := poll.Within(ctx, actTime, func(string) {}, func(ctx context.Context) (string, error) {
 		if time.Since(added) >= retryTime {
 			_ = add(ctx) // a quota may have room for only one
 		}
 		waitsFor := w.awaited(ctx, a, names[0])
-		if waitsFor == "" || slices.ContainsFunc(names[1:], func(name string) bool { return w.awaited(ctx, a, name) == "" }) {
+		if waitsFor == nil || slices.ContainsFunc(names[1:], func(name string) bool { return w.awaited(ctx, a, name) == nil }) {
 			return "", nil
 		}
-		return waitsFor, nil
+		if errtree.Has[conditionError](waitsFor) {
+			reported = waitsFor
+		}
+		return waitsFor.Error(), nil
 	})
-	if err != nil {
-		return diagnose.Idle(a.program, err)
+	switch {
+	case err == nil:
+		return nil
+	case reported != nil:
+		return diagnose.CannotAct(a.program, reported)
 	}
-	return nil
+	return diagnose.Idle(a.program, err)
 }
 
-// awaited returns what an object still lacks, or "" if the program has written its status.
-func (w work) awaited(ctx context.Context, a actor, name string) string {
+// conditionError is a failure that a program has written to the status of an object.
+type conditionError string
+
+func (e conditionError) Error() string { return string(e) }
+
+// awaited returns what an object still lacks, or nil if the program has written its status.
+func (w work) awaited(ctx context.Context, a actor, name string) error {
 	type acted struct {
 		Status struct {
 			ObservedGeneration int
@@ -151,16 +164,16 @@ func (w work) awaited(ctx context.Context, a actor, name string) string {
 	object, err := kube.Read[acted](kube.Reader(ctx, w.host.API, w.as), a.collection+"/"+name)
 	switch {
 	case err != nil:
-		return err.Error()
+		return err
 	case object.Status.ObservedGeneration == 0 && len(object.Status.Conditions) == 0:
-		return "a new " + a.kind + " gets no status"
+		return fmt.Errorf("a new %s gets no status", a.kind)
 	}
 	for _, c := range object.Status.Conditions {
 		if c.Reason == "SchedulerError" || c.Reason == "Unschedulable" && !noRoom.MatchString(c.Message) {
-			return c.Message
+			return conditionError(c.Message)
 		}
 	}
-	return ""
+	return nil
 }
 
 // noRoom matches the reasons for which a working scheduler may place the test pod nowhere: the nodes are full, or a webhook has

@@ -57,11 +57,11 @@ func TestTryWork(t *testing.T) {
 		"policy for users":   {workAPI{refuses: "default", refusal: kube.StatusError{Code: 403}}, nil},
 		"policy for all":     {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 400}}, []string{"work-untested"}},
 		"dead webhook":       {workAPI{refuses: "pods", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down"}},
-		"webhook for Leases": {workAPI{refuses: "leases", idle: "replicasets", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down", "program-idle"}},
+		"webhook for Leases": {workAPI{refuses: "leases", idle: "replicasets", refusal: kube.StatusError{Code: 500, Message: `failed calling webhook "x"`}}, []string{"webhook-down Leases", "program-idle"}},
 		"no writes":          {workAPI{refuses: "kube-system", refusal: kube.StatusError{Code: 500}}, []string{"writes-fail", "writes-fail"}},
 		"no admins":          {workAPI{refuses: "reviews"}, []string{"admins-denied"}},
 		"full nodes":         {workAPI{unschedulable: "0/3 nodes are available: 3 Too many pods."}, nil},
-		"no node allowed":    {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle"}},
+		"no node allowed":    {workAPI{unschedulable: "3 node(s) didn't match scheduler-enforced node affinity."}, []string{"program-idle kube-scheduler"}},
 		"no controllers":     {workAPI{idle: "replicasets"}, []string{"program-idle"}},
 		"no scheduler":       {workAPI{idle: "pods"}, []string{"program-idle"}},
 	} {
@@ -69,7 +69,7 @@ func TestTryWork(t *testing.T) {
 			c.api.objects = map[string]bool{}
 			var got []string
 			for _, f := range pod.TryWork(t.Context(), &host.Host{API: c.api, Now: time.Now}, kube.Credentials{}) {
-				got = append(got, string(f.Fault))
+				got = append(got, strings.TrimSpace(string(f.Fault)+" "+f.Subject))
 			}
 			if !slices.Equal(got, c.want) || len(c.api.objects) > 0 {
 				t.Errorf("%s: found %q, want %q; left %v", name, got, c.want, c.api.objects)
