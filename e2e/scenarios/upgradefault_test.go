@@ -179,7 +179,7 @@ func (u *user) removeFault(t *testing.T, machine, program string) {
 func restoreAccepted(book *runbook, before, after string) {
 	u, t := book.user, book.t
 	u.edit(t, "kubernetes: "+before, "kubernetes: "+after)
-	u.muster(t, "apply")
+	u.muster(t, "apply", "--yes") // which asks, as the same inventory was applied before the rollback
 	u.muster(t, "apply", "--accept-upgrade")
 	name := regexp.MustCompile(`muster\s+backup\s+download\s+([\w.-]*\w)`).FindStringSubmatch(book.ends(1, "muster rollback"))
 	if name == nil {
