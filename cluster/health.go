@@ -31,15 +31,14 @@ type (
 // Status returns the health of the cluster. It tests all hosts at the same time, and deletes what it has created for that.
 // It returns within 30 seconds if something hangs. Slow hosts and large clusters get more time.
 func (c *Cluster) Status(ctx context.Context) (Status, error) {
-	const limit = 27 * time.Second // a command also has to start, and to close its connections
 	begun := c.membersRead
-	if c.called || time.Since(begun) > limit {
+	if c.called || time.Since(begun) > health.TimeLimit {
 		begun = time.Now()
 		c.refresh()
 		c.LoadMembers(ctx)
 	}
 	c.called = true
-	return c.status(ctx, begun.Add(limit))
+	return c.status(ctx, begun.Add(health.TimeLimit))
 }
 
 func (c *Cluster) link(ctx context.Context, host string) error {

@@ -32,7 +32,10 @@ type schedule struct {
 	total atomic.Int64  // a time.Duration
 }
 
-// most is how many times the usual time a look and its repetition get together at slow hosts.
+// TimeLimit is what the logins and a look get together in a small cluster whose hosts are not slow.
+const TimeLimit = 27 * time.Second // a command also has to start, and to close its connections
+
+// most is how many times that limit a look and its repetition get together at slow hosts.
 const most = 6
 
 // newSchedule returns nil for a zero deadline. Slow logins do not take all of the time, and each host adds some.
@@ -41,8 +44,8 @@ func newSchedule(deadline time.Time, hosts int) *schedule {
 		return nil
 	}
 	const least, perHost = 16 * time.Second, 5 * time.Second / podsPerSecond
-	usual := max(time.Until(deadline), least) + time.Duration(hosts)*perHost
-	return &schedule{begun: time.Now(), usual: usual, longest: most * usual, paced: make(chan struct{})}
+	added := time.Duration(hosts) * perHost
+	return &schedule{begun: time.Now(), usual: max(time.Until(deadline), least) + added, longest: most * (TimeLimit + added), paced: make(chan struct{})}
 }
 
 // answered notes how long a host has taken for a simple command. If even the first one was slow, all are slow rather than
@@ -61,11 +64,13 @@ func (s *schedule) answered(took time.Duration) {
 	}
 }
 
-// rest returns a schedule that begins now and has the rest of the time for slow hosts, and whether that suffices for a look.
+// rest returns a schedule that begins now and has the rest of the time for slow hosts. It suffices for another look
+// if that is more than the first one has taken.
 func (s *schedule) rest() (next *schedule, suffices bool) {
-	next = &schedule{begun: time.Now(), usual: s.usual, longest: s.longest - time.Since(s.begun), paced: make(chan struct{})}
+	taken := time.Since(s.begun)
+	next = &schedule{begun: time.Now(), usual: s.usual, longest: s.longest - taken, paced: make(chan struct{})}
 	next.answered(s.usual)
-	return next, next.longest > s.usual
+	return next, next.longest > taken
 }
 
 func (s *schedule) limit(st stage) time.Duration {

@@ -173,9 +173,9 @@ func TestASlowHostIsNotCalledUnreachable(t *testing.T) {
 }
 
 func TestARepeatedLookSharesTheTimeOfTheFirst(t *testing.T) {
-	for first, suffices := range map[time.Duration]bool{27 * time.Second: true, 150 * time.Second: false} {
+	for first, suffices := range map[time.Duration]bool{27 * time.Second: true, 100 * time.Second: false, 150 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newSchedule(time.Now().Add(27*time.Second), 0)
+			s := newSchedule(time.Now().Add(7*time.Second), 0) // after slow logins
 			time.Sleep(first)
 			rest, got := s.rest()
 			if together := first + rest.limit(explaining); got != suffices || together != 6*27*time.Second {
