@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/muster-project/muster/internal/daemon/renewal"
 	"github.com/muster-project/muster/internal/health/diagnose"
@@ -52,6 +54,33 @@ func (l *look) askAgain(ctx context.Context, late []bool) (lackedTime func() boo
 		defer cancel()
 		all.Wait()
 		return slices.Contains(slow, true)
+	}
+}
+
+// watchLoad finds hosts that have become slow since their first answer. If a look is not over halfway through its time, it
+// times a simple command on each host. The result ends that, and reports whether a host was slow for lack of CPU time.
+func (l *look) watchLoad(ctx context.Context) (slowedDown func() bool) {
+	if l.time == nil {
+		return func() bool { return false }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	firstHalf, stop := l.time.during(ctx, askingServers)
+	var slow atomic.Bool
+	var all sync.WaitGroup
+	for _, h := range l.status.Hosts {
+		all.Go(func() {
+			<-firstHalf.Done()
+			begun := time.Now()
+			if h.Asked && ctx.Err() == nil && l.starves(ctx, h.Name, nodePressure) && l.time.tooShortFor(time.Since(begun)) {
+				slow.Store(true)
+			}
+		})
+	}
+	return func() bool {
+		cancel()
+		stop()
+		all.Wait()
+		return slow.Load()
 	}
 }
 

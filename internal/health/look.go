@@ -103,8 +103,10 @@ func Look(ctx context.Context, inv inventory.Inventory, hosts Hosts, from Source
 	l.sources, l.time = from, newSchedule(from.Deadline, len(inv.Hosts))
 	awaitMembers := l.askMembers(ctx)
 	lackedTime := l.askAgain(ctx, l.askHosts(ctx))
+	slowedDown := l.watchLoad(ctx)
 	st, err := l.test(ctx, awaitMembers)
-	if !lackedTime() || err != nil {
+	failedUnderLoad := slowedDown() && !st.Healthy
+	if !lackedTime() && !failedUnderLoad || err != nil {
 		return st, err
 	}
 	rest, suffices := l.time.rest()

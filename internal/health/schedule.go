@@ -48,13 +48,20 @@ func newSchedule(deadline time.Time, hosts int) *schedule {
 	return &schedule{begun: time.Now(), usual: max(time.Until(deadline), least) + added, longest: most * (TimeLimit + added), paced: make(chan struct{})}
 }
 
+// commands is the number of simple commands that a look takes as long as.
+const commands = 100
+
+// tooShortFor reports whether a host that takes so long for a simple command needs at least twice the time of the schedule.
+func (s *schedule) tooShortFor(took time.Duration) bool {
+	return commands*took > 2*s.limit(explaining)
+}
+
 // answered notes how long a host has taken for a simple command. If even the first one was slow, all are slow rather than
 // hung, and get more time. A later one gets more if it would otherwise have too little left for its probes.
 func (s *schedule) answered(took time.Duration) {
 	if s == nil {
 		return
 	}
-	const commands = 100 // that a look takes as long as
 	s.once.Do(func() {
 		s.total.Store(int64(min(max(s.usual, commands*took), s.longest)))
 		close(s.paced)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -267,5 +268,44 @@ func TestTheDeadlineDoesNotFailABusyControlPlane(t *testing.T) {
 		if (severityOf(*probes[ProbeWork]) == fault.Error) != c.fails {
 			t.Errorf("%s: %+v", c.name, probes[ProbeWork])
 		}
+	}
+}
+
+// loaded is hung with a CPU pressure, which takes some time to read. It counts the looks.
+type loaded struct {
+	hung
+	cpuPressure string
+	reading     time.Duration
+	looks       *atomic.Int32
+}
+
+func (h loaded) Run(ctx context.Context, host string, argv ...string) ([]byte, error) {
+	if host == "cp-1" && slices.Contains(argv, "is-active") {
+		h.looks.Add(1)
+	}
+	if slices.Contains(argv, nodePressure) && poll.Sleep(ctx, h.reading) {
+		return []byte("some avg10=" + h.cpuPressure), nil
+	}
+	return h.hung.Run(ctx, host, argv...)
+}
+
+func TestALookIsRepeatedIfAHostHasSlowedDown(t *testing.T) {
+	for name, c := range map[string]struct {
+		hosts loaded
+		looks int32
+	}{
+		"busy and slow":    {loaded{cpuPressure: "78.00", reading: 2 * time.Second}, 2},
+		"busy, but prompt": {loaded{cpuPressure: "78.00", reading: time.Second / 10}, 1},
+		"slow, but idle":   {loaded{cpuPressure: "3.00", reading: 2 * time.Second}, 1},
+		"hung":             {loaded{cpuPressure: "78.00", reading: time.Hour}, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.hosts.looks = new(atomic.Int32)
+			begun := time.Now()
+			st, err := Look(t.Context(), twoHosts(t), c.hosts, Sources{Deadline: begun.Add(TimeLimit)})
+			if took, looks := time.Since(begun), c.hosts.looks.Load(); err != nil || st.Healthy || looks != c.looks || looks == 1 && took > 28*time.Second {
+				t.Errorf("%s: %d looks in %s, want %d: %v", name, looks, took, c.looks, err)
+			}
+		})
 	}
 }
