@@ -302,7 +302,7 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 	if slices.Equal(argv[1:], []string{"start", templates.ReplicaService}) { // the model has no transfers of backups
 		return "", steptest.ExitError(1)
 	}
-	if !slices.Equal(argv[1:], []string{"start", templates.BackupService}) {
+	if len(argv) != 3 || argv[1] != "start" && argv[1] != "restart" || argv[2] != templates.BackupService {
 		return "", fmt.Errorf("systemctl %s on a fake host: %w", argv[1], errors.ErrUnsupported)
 	}
 	return "", p.change(ctx, "backup", func() error {

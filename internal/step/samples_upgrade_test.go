@@ -34,7 +34,10 @@ func addBackups(w world) {
 	w.Exec.Programs[musterEtcd] = func(context.Context, io.Reader, []string) (string, error) {
 		return fmt.Sprintf(`{"backups":[{"created":%q,"restorable":true}]}`, created.Format(time.RFC3339)), nil
 	}
-	w.Exec.Programs["systemctl"] = func(context.Context, io.Reader, []string) (string, error) {
+	w.Exec.Programs["systemctl"] = func(_ context.Context, _ io.Reader, argv []string) (string, error) {
+		if argv[1] == "start" { // which joins a scheduled run that keeps failing
+			return "", steptest.ExitError(1)
+		}
 		created = w.Clock
 		return "", nil
 	}

@@ -60,9 +60,10 @@ func backups(ctx context.Context, h *host.Host) (newest time.Time, problem strin
 	return newest, list.LastRun.Problem, nil
 }
 
-// Do starts the same unit as the timer, so that two do not run side by side.
+// Do starts the same unit as the timer, so that two do not run side by side. It ends a run that has already begun: a scheduled
+// one that fails, such as with the former addresses of etcd, would keep trying for 15 minutes.
 func (b Backup) Do(ctx context.Context, h *host.Host) error {
-	_, failed := h.Exec.Run(ctx, nil, "systemctl", "start", templates.BackupService)
+	_, failed := h.Exec.Run(ctx, nil, "systemctl", "restart", templates.BackupService)
 	newest, problem, err := backups(ctx, h)
 	switch {
 	case err != nil:
