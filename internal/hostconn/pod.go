@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/agent/protocol"
+	"github.com/muster-project/muster/internal/bundle"
 	"github.com/muster-project/muster/internal/health/diagnose"
 	"github.com/muster-project/muster/internal/health/diagnose/connectivity"
 	"github.com/muster-project/muster/internal/health/diagnose/service"
@@ -115,7 +116,11 @@ func (p *Pool) TryWork(ctx context.Context, name string, as kube.Credentials) ([
 
 // Examine has a host probe its own services.
 func (p *Pool) Examine(ctx context.Context, name string) (diagnose.Examination, error) {
-	return call[diagnose.Examination](ctx, p, name, protocol.Request{Op: protocol.OpExamine, Timeout: testTime(ctx)})
+	var pause bundle.Artifact
+	if p.Bundle != nil {
+		pause, _ = p.Bundle.Lookup("pause") // CreatePod reports a bundle without it
+	}
+	return call[diagnose.Examination](ctx, p, name, protocol.Request{Op: protocol.OpExamine, Image: pause.Ref, Timeout: testTime(ctx)})
 }
 
 // TryService tests a Service from a host, and from a pod that exists meanwhile.

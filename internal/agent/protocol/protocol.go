@@ -54,7 +54,7 @@ const (
 	OpPodEnd   Op = "pod-end"   // -> Ack; ends what OpTestService, OpReserve and OpServeHost have created, too
 	OpGet      Op = "get"       // Request.Name (a path of the Kubernetes API), As -> bytes
 	OpWork     Op = "work"      // Request.As -> []diagnose.Finding
-	OpExamine  Op = "examine"   // -> diagnose.Examination
+	OpExamine  Op = "examine"   // Request.Image (that of sandboxes, or "") -> diagnose.Examination
 	OpQuery    Op = "query"     // Request.Argv (a program that changes nothing) -> Output
 	OpDone     Op = "done"      // Request.Data (see PackTasks), Check -> []bool, whether each task has nothing to do
 	OpAPIUse   Op = "api-use"   // Request.As (for the API server here) -> apiuse.Report

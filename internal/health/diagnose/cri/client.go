@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package cri is a client for the parts of the Container Runtime Interface that a
-// diagnosis needs: the runtime's status, and a pod sandbox.
+// diagnosis needs: the status of the runtime and of an image, and a pod sandbox.
 //
 // muster-node is copied to every host, and the gRPC library would double its
 // size. A unary call is a POST over HTTP/2, which the standard library supports.
@@ -51,11 +51,11 @@ const (
 	notFound         = 5
 )
 
-// call makes one call. Each message is preceded by a byte for uncompressed data
-// and four for its length.
+// call makes one call of a method, which is named SERVICE/METHOD. Each message is preceded by a byte
+// for uncompressed data and four for its length.
 func (c *Client) call(ctx context.Context, method string, message []byte) ([]byte, error) {
 	body := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/runtime.v1.RuntimeService/"+method,
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/runtime.v1."+method,
 		bytes.NewReader(append(body, message...)))
 	if err != nil {
 		return nil, err

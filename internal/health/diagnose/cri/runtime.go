@@ -32,7 +32,7 @@ type CNI struct {
 
 // Status returns the state of the runtime.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	answer, err := c.call(ctx, "Status", number(1, 1)) // verbose
+	answer, err := c.call(ctx, "RuntimeService/Status", number(1, 1)) // verbose
 	if err != nil {
 		return Status{}, err
 	}
@@ -85,6 +85,12 @@ func (s *Status) condition(data []byte) error {
 	return nil
 }
 
+// HasImage reports whether the runtime has an image.
+func (c *Client) HasImage(ctx context.Context, ref string) (bool, error) {
+	answer, err := c.call(ctx, "ImageService/ImageStatus", nested(1, text(1, ref))) // ImageSpec
+	return len(answer) > 0, err
+}
+
 // Sandbox is a pod without containers.
 type Sandbox struct {
 	Name, Namespace, UID string
@@ -108,7 +114,7 @@ func (c *Client) Run(ctx context.Context, s Sandbox) (string, error) {
 		nested(7, message(text(1, source), text(2, "muster"))), // annotations
 		nested(8, message(text(1, slice))),                     // LinuxPodSandboxConfig
 	)
-	answer, err := c.call(ctx, "RunPodSandbox", nested(1, config))
+	answer, err := c.call(ctx, "RuntimeService/RunPodSandbox", nested(1, config))
 	if err != nil {
 		return "", err
 	}
@@ -137,7 +143,7 @@ func (c *Client) Remove(ctx context.Context, id string) error {
 }
 
 func (c *Client) end(ctx context.Context, method, id string) error {
-	_, err := c.call(ctx, method, text(1, id))
+	_, err := c.call(ctx, "RuntimeService/"+method, text(1, id))
 	var refused *StatusError
 	if errors.As(err, &refused) && refused.Code == notFound {
 		return nil

@@ -21,6 +21,7 @@ import (
 // Runtime starts sandboxes in memory. Set its fields before using it.
 type Runtime struct {
 	runtime.UnimplementedRuntimeServiceServer
+	runtime.UnimplementedImageServiceServer
 
 	// Network is the reason why there is no network for pods.
 	Network string
@@ -30,6 +31,8 @@ type Runtime struct {
 	Silent bool
 	// CNI is its configuration, as containerd prints it.
 	CNI string
+	// Image is the only image that it has.
+	Image string
 
 	mu        sync.Mutex
 	sandboxes map[string]*runtime.PodSandboxConfig
@@ -49,6 +52,7 @@ func (r *Runtime) Serve(t testing.TB, socket string) {
 	r.sandboxes = map[string]*runtime.PodSandboxConfig{}
 	server := grpc.NewServer()
 	runtime.RegisterRuntimeServiceServer(server, r)
+	runtime.RegisterImageServiceServer(server, r)
 	go func() { _ = server.Serve(l) }() // it ends with Stop
 	t.Cleanup(server.Stop)
 }
@@ -84,6 +88,14 @@ func (r *Runtime) Status(ctx context.Context, req *runtime.StatusRequest) (*runt
 		}
 	}
 	return answer, nil
+}
+
+// ImageStatus implements the CRI.
+func (r *Runtime) ImageStatus(_ context.Context, req *runtime.ImageStatusRequest) (*runtime.ImageStatusResponse, error) {
+	if req.Image.Image != r.Image {
+		return &runtime.ImageStatusResponse{}, nil
+	}
+	return &runtime.ImageStatusResponse{Image: &runtime.Image{RepoTags: []string{r.Image}}}, nil
 }
 
 // RunPodSandbox starts a sandbox.
