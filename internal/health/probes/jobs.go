@@ -65,7 +65,7 @@ var jobs = map[string]job{
 	templates.ReconcilerService:        {try: reconciles, failure: "it does not check the pod network"},
 	templates.ProxierService:           {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
 	templates.KubeProxyService:         {try: answers("http://127.0.0.1:10256/livez"), failure: "it does not update its rules"},
-	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies are not enforced here", fault: fault.AddonDown},
+	templates.NetworkPoliciesService:   {try: succeeds("nft", "--terse", "list", "table", "inet", "kube-network-policies"), failure: "NetworkPolicies may not be enforced here, as their rules cannot be listed", fault: fault.AddonDown},
 	templates.VolumesService:           {try: greets(templates.VolumesPort), failure: "muster-volumes accepts no connection", fault: fault.VolumeBackup},
 	templates.VolumeControllerService:  {try: reads(as("volume-controller"), kube.Volumes+"?limit=1"), failure: "muster-volume-controller cannot read the volumes", fault: fault.VolumeBackup},
 	templates.SignerService:            {try: greets(templates.SignerPort), failure: "it does not answer"},
