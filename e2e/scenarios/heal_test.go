@@ -52,6 +52,11 @@ func (c *campaign) damageTogether(t *testing.T, group []damage) bool {
 	for begun := time.Now(); d.reboot && !found.green && !d.explainedBy(found.first()) && time.Since(begun) < time.Minute; {
 		found, works = c.judged(t, 0)
 	}
+	// A test that was cut short has this remedy, and its repetition shows what the fault does.
+	for begun := time.Now(); strings.Contains(found.first(), "next: run `muster status` again") && time.Since(begun) < time.Minute; {
+		t.Log(found.text)
+		found, works = c.judged(t, grace)
+	}
 	t.Log(found.text)
 	if !strings.Contains(strings.Join(found.causes, " "), d.named) {
 		t.Errorf("status does not say %q", d.named)
