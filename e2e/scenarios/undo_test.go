@@ -5,11 +5,13 @@
 package scenarios
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/muster-project/muster/internal/lab"
 )
@@ -35,6 +37,30 @@ func TestChanges(t *testing.T) {
 		u.exits(t, 0, "  + object /api/v1/namespaces/kube-system/configmaps/coredns\n", "history", "last")
 		u.applyNothing(t, "cp-1", "w-1")
 	})
+	t.Run("a slow restart of the kubelet leaves the node Ready", u.slowKubelet)
+}
+
+// slowKubelet changes a setting of a kubelet whose start takes longer than the grace period of nodes.
+// It is that of the control plane, as the only worker has a longer one.
+func (u *user) slowKubelet(t *testing.T) {
+	readySince := func() string {
+		return u.kubectl(t, "get", "node", "cp-1", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].lastTransitionTime}`)
+	}
+	// No node is marked as lost without the contact of the control plane.
+	eventually(t, 2*time.Minute, "the Lease muster-contact is renewed", func() error {
+		r := u.run(t, "kubectl", "", "get", "lease", "-n", "kube-system", "muster-contact", "-o", "jsonpath={.spec.renewTime}")
+		if at, err := time.Parse(time.RFC3339, r.stdout); err != nil || time.Since(at) > 10*time.Second {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	before := readySince()
+	u.on(t, "cp-1", `d=/run/systemd/system/kubelet.service.d; mkdir -p $d && printf '[Service]\nExecStartPre=sleep 30\n' >$d/slow.conf && systemctl daemon-reload`)
+	u.edit(t, "hosts:\n", "kubelet: {maxPods: 98}\nhosts:\n")
+	t.Log(u.muster(t, "apply", "--yes"))
+	if now := readySince(); now != before {
+		t.Errorf("cp-1 was Ready since %s, and now is since %s", before, now)
+	}
 }
 
 // exits runs muster, which has to print a text and end with a code.

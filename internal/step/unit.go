@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/muster-project/muster/internal/agent/host"
+	"github.com/muster-project/muster/templates"
 )
 
 // Unit enables and starts a systemd unit, and restarts it if one of its inputs has
@@ -128,6 +129,10 @@ func (u Unit) Do(ctx context.Context, h *host.Host) error {
 	}
 	if err := MustRestart(h, u.Name); err != nil {
 		return err
+	}
+	if u.Name == templates.KubeletService {
+		stop := keepNodeReady(ctx, h)
+		defer stop()
 	}
 	if err := h.Units.Restart(ctx, u.Name); err != nil {
 		return err

@@ -75,7 +75,7 @@ var jobs = map[string]job{
 
 var (
 	asAdmin   = as(pki.SuperAdmin().Name)
-	asKubelet = kube.Credentials{Server: "https://" + templates.LocalAPIAddress().String(), CA: asAdmin.CA, Cert: step.KubeletClientCert, Key: step.KubeletClientCert}
+	asKubelet = step.AsKubelet()
 )
 
 // as returns the credentials of a client of the API server on the same host.
