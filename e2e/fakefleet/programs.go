@@ -287,7 +287,9 @@ func (p *process) systemctl(ctx context.Context, _ io.Reader, argv []string) (st
 	case "daemon-reload", "show": // of restarts, which the model lacks
 		return "", nil
 	case "restart":
-		return "", p.restart(ctx, argv[2:]...)
+		if argv[2] != templates.BackupService {
+			return "", p.restart(ctx, argv[2:]...)
+		}
 	case "reboot":
 		time.AfterFunc(100*time.Millisecond, p.reboot)
 		return "", nil
