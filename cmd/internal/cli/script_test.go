@@ -5,12 +5,12 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -106,19 +106,23 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	keepsReleasedFields(ts, args[1:])
 }
 
-// closedPort is a port of 127.0.0.1 where nobody listens.
+// closedPort returns a port of 127.0.0.1 that refuses connections. It stays bound, so that no server of another test gets it.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
+	t.Cleanup(func() { syscall.Close(fd) })
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		t.Fatal(err)
 	}
-	return port
+	bound, err := syscall.Getsockname(fd)
+	address, ok := bound.(*syscall.SockaddrInet4)
+	if !ok {
+		t.Fatalf("read the port: %v", err)
+	}
+	return strconv.Itoa(address.Port)
 }
 
 // bundle DIR makes a small bundle there.
