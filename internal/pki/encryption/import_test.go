@@ -41,9 +41,9 @@ func TestImport(t *testing.T) {
 
 func TestImportRefuses(t *testing.T) {
 	for want, file := range map[string][]byte{
-		"other resources":            configuration("secrets, configmaps", "{identity: {}}"),
-		"another provider":           configuration("secrets", "{kms: {name: vault}}, {identity: {}}"),
-		"no keys":                    configuration("secrets", ""),
+		"other resources":                configuration("secrets, configmaps", "{identity: {}}"),
+		"another provider":               configuration("secrets", "{kms: {name: vault}}, {identity: {}}"),
+		"no keys":                        configuration("secrets", ""),
 		"not an EncryptionConfiguration": []byte("{" + secret),
 	} {
 		if _, err := encryption.Import(file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
