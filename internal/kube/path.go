@@ -54,6 +54,9 @@ const (
 // HostsConfigMap has the names and addresses of all nodes.
 const HostsConfigMap = "muster-hosts"
 
+// NodeLeaseNamespace has a Lease for each node, with the node's name. Its kubelet renews it.
+const NodeLeaseNamespace = "kube-node-lease"
+
 // ContactLease has the last time at which a control plane was in contact with the nodes. While it is stale, no node is marked as lost.
 const ContactLease = "/apis/coordination.k8s.io/v1/namespaces/" + System + "/leases/muster-contact"
 

@@ -36,8 +36,8 @@ const (
 	UserAddresses = "system:muster:addresses"
 )
 
-// userNode is what comes before the name of a node in the name of its user.
-const userNode = "system:node:"
+// UserNodePrefix is what comes before the name of a node in the name of its user.
+const UserNodePrefix = "system:node:"
 
 const apiServerEtcdClient = "apiserver-etcd-client"
 
@@ -140,14 +140,14 @@ func Proxier(node string) Request {
 // Kubelet is who the kubelet of the named node is towards the API server
 // (https://kubernetes.io/docs/reference/access-authn-authz/node/).
 func Kubelet(node string) Request {
-	return client("kubelet-client", Kubernetes, userNode+node, GroupNodes)
+	return client("kubelet-client", Kubernetes, UserNodePrefix+node, GroupNodes)
 }
 
 // Flannel is who flanneld is on the named node. In its --kube-subnet-mgr mode it
 // watches all Nodes and writes the status and the annotations of its own: it is
 // the node, so that NodeRestriction refuses it any other, and labels too.
 func Flannel(node string) Request {
-	return client("flannel", Kubernetes, userNode+node, GroupNodes, GroupFlannel)
+	return client("flannel", Kubernetes, UserNodePrefix+node, GroupNodes, GroupFlannel)
 }
 
 // Approver is who `muster-node approve` is: it may approve the serving

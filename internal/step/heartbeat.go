@@ -28,7 +28,11 @@ func AsKubelet() kube.Credentials {
 // keepNodeReady renews the node's Lease until stop is called, if the kubelet is running now. On a busy host its restart can
 // outlast the grace period of templates.Heartbeat, and the pods, which keep running, would be removed from their Services.
 func keepNodeReady(ctx context.Context, h *host.Host) (stop func()) {
-	const interval, longest = 3 * time.Second, time.Minute
+	const (
+		interval = 3 * time.Second
+		timeout  = 5 * time.Second // of a request, so that the next one is sent within the grace period
+		longest  = time.Minute
+	)
 	state, err := h.Units.State(ctx, templates.KubeletService)
 	if err != nil || !state.Active {
 		return func() {}
@@ -37,14 +41,16 @@ func keepNodeReady(ctx context.Context, h *host.Host) (stop func()) {
 	if err != nil { // the node has not joined
 		return func() {}
 	}
-	lease := kube.Lease{Metadata: kube.Meta{Name: strings.TrimPrefix(pair.Leaf.Subject.CommonName, "system:node:")}}
-	call := kube.Call{Method: http.MethodPatch, Path: kube.Object(kube.Leases, "kube-node-lease", lease.Metadata.Name), ContentType: "application/merge-patch+json"}
+	lease := kube.Lease{Metadata: kube.Meta{Name: strings.TrimPrefix(pair.Leaf.Subject.CommonName, pki.UserNodePrefix)}}
+	call := kube.Call{Method: http.MethodPatch, Path: kube.Object(kube.Leases, kube.NodeLeaseNamespace, lease.Metadata.Name), ContentType: "application/merge-patch+json"}
 	ctx, cancel := context.WithTimeout(ctx, longest)
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for poll.Sleep(ctx, interval) {
 			call.Body = lease.Renewed(h.Now())
-			_, _ = h.API.Call(ctx, AsKubelet(), call) // the restart does not depend on it
+			attempt, cancel := context.WithTimeout(ctx, timeout)
+			_, _ = h.API.Call(attempt, AsKubelet(), call) // the restart does not depend on it
+			cancel()
 		}
 	})
 	return func() {

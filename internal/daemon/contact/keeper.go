@@ -113,7 +113,7 @@ func (k *Keeper) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = kube.Watch(ctx, k.API, k.As, kube.In(kube.Leases, "kube-node-lease"), "0", 30*time.Second, func(event string, lease kube.Any) error {
+	_, err = kube.Watch(ctx, k.API, k.As, kube.In(kube.Leases, kube.NodeLeaseNamespace), "0", 30*time.Second, func(event string, lease kube.Any) error {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		switch name := lease.Metadata.Name; {

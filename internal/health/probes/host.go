@@ -110,7 +110,7 @@ func hasLease(ctx context.Context, h *host.Host) error {
 		RenewTime            time.Time
 		LeaseDurationSeconds float64
 	}
-	path := kube.Object(kube.Leases, "kube-node-lease", field(h, facts.ClusterFile, "host"))
+	path := kube.Object(kube.Leases, kube.NodeLeaseNamespace, field(h, facts.ClusterFile, "host"))
 	lease, err := kube.Read[struct{ Spec spec }](kube.Reader(ctx, h.API, asKubelet), path)
 	if err == nil && h.Now().Sub(lease.Spec.RenewTime).Seconds() > lease.Spec.LeaseDurationSeconds {
 		return errors.New("its Lease has expired")

@@ -79,7 +79,7 @@ func (n *nodes) awaitKubelet(ctx context.Context, name string) error {
 		if n.withoutKubelets.Load() {
 			return true, nil
 		}
-		lease, err := kube.Read[kube.Lease](n.store.Get(ctx), kube.Object(kube.Leases, "kube-node-lease", name))
+		lease, err := kube.Read[kube.Lease](n.store.Get(ctx), kube.Object(kube.Leases, kube.NodeLeaseNamespace, name))
 		renewed, _ := time.Parse(time.RFC3339, lease.Spec.RenewTime) // a new node has none
 		if err != nil && !kube.IsNotFound(err) {
 			return false, err
@@ -95,7 +95,7 @@ const answerTime = 90 * time.Second
 
 // askAll returns the answers of the nodes that give one.
 func askAll[T any](ctx context.Context, n *nodes, ask func(context.Context, peer) (T, error)) (map[string]T, error) {
-	leases, err := kube.List[kube.Lease](n.store.Get(ctx), kube.In(kube.Leases, "kube-node-lease"))
+	leases, err := kube.List[kube.Lease](n.store.Get(ctx), kube.In(kube.Leases, kube.NodeLeaseNamespace))
 	answers := map[string]T{}
 	var mu sync.Mutex
 	var asking errgroup.Group
