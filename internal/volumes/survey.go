@@ -118,6 +118,10 @@ func ReadSurvey(get kube.Get) (s Survey, err error) {
 }
 
 func describe(o Object, claim kube.Meta, r Record) Volume {
+	// Kubernetes has not yet released the old data that a move or a restore has just kept.
+	if uid := o.Spec.ClaimRef.UID; o.Status.Phase == "Pending" && uid != "" && uid != claim.UID {
+		o.Status.Phase = "Released"
+	}
 	v := Volume{Object: o, Pause: DefaultPause, Record: r}
 	v.Record.Claim, v.Record.Volume = o.Claim(), o.Metadata.Name
 	switch {

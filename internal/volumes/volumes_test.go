@@ -107,6 +107,17 @@ func TestWhatIsProtected(t *testing.T) {
 	}
 }
 
+// A volume is Pending until Kubernetes has looked for its claim. What a move or a restore keeps names one that does not exist.
+func TestPendingVolumeOfAnotherClaimIsReleased(t *testing.T) {
+	for uid, released := range map[string]bool{"present": false, "": false, "other": true} {
+		o := local(t, "data", `"local": {"path": "/data/a"}`)
+		o.Spec.ClaimRef.UID, o.Status.Phase = uid, "Pending"
+		if v := describe(o, kube.Meta{UID: "present"}, Record{}); v.Released() != released || v.Protected() == released {
+			t.Errorf("with the UID %q: released %t, protected %t", uid, v.Released(), v.Protected())
+		}
+	}
+}
+
 func TestVolumesOfOnePodAreOneGroup(t *testing.T) {
 	var all []Volume
 	for _, claim := range []string{"a", "b", "c", "alone"} {
