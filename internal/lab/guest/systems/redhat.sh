@@ -8,9 +8,16 @@ cat >lab.te <<'END'
 policy_module(lab, 1.0)
 gen_require(`
 	type dockerd_t, firewalld_t, NetworkManager_t, chronyc_t, semanage_t;
+	type init_t, systemd_transient_unit_t;
+	class service reload;
+	class system reload;
 ')
 # As in container-selinux, which confines containers and not what starts them.
 unconfined_domain(dockerd_t)
+# runc resets a scope that has not started in time, which Red Hat allows (selinux-policy:
+# domain.te). A scope has its own type only after a reload of systemd.
+allow dockerd_t init_t:system reload;
+allow dockerd_t systemd_transient_unit_t:service reload;
 # Debian's policy breaks these programs of Debian.
 permissive firewalld_t;
 permissive NetworkManager_t;
