@@ -123,6 +123,8 @@ func (u *user) rebootWorkers(t *testing.T) {
 	u.runsAgain(t, 3*time.Minute)
 	// The pods that replace those from before may both be on the host that was back first.
 	u.kubectl(t, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=5m")
+	// After several reboots in a row, Kubernetes alone would take many minutes to replace the pods of a DaemonSet.
+	u.kubectl(t, "-n", "kube-system", "rollout", "status", "daemonset/kube-network-policies", "--timeout=1m")
 	u.kubectl(t, "delete", "pods", "-l", "app=hello")
 	u.hello(t)
 }

@@ -47,6 +47,7 @@ func reconcile(ctx context.Context, args []string, _ io.Reader, out io.Writer) e
 	}
 	guard := shutdown.Guard{Node: config.Node, API: r.API, As: r.As, Host: &shutdown.Systemd{}, Logf: logger.Printf}
 	go guard.Run(ctx)
+	go guard.AfterBoot(ctx)
 	if config.Volumes != nil {
 		go lowdisk.Reporter{Node: config.Node, Space: *config.Volumes, API: r.API, As: r.As, Logf: logger.Printf}.Run(ctx)
 	}

@@ -39,6 +39,9 @@ const Notice = 4 * time.Second
 // of templates.ShutdownDelay, too.
 const removal = 3 * time.Second
 
+// retry is the pause before a failed request is repeated.
+const retry = 5 * time.Second
+
 // Guard handles shutdowns of the host.
 type Guard struct {
 	Node string
@@ -73,7 +76,7 @@ func (g *Guard) Run(ctx context.Context) {
 			last = err.Error()
 			g.Logf("follow the host's shutdowns: %v; trying again", err)
 		}
-		poll.Sleep(ctx, 5*time.Second)
+		poll.Sleep(ctx, retry)
 	}
 }
 
@@ -188,6 +191,7 @@ type pod struct {
 	Metadata kube.Meta
 	Spec     struct{ RestartPolicy string }
 	Status   struct {
+		Phase      string
 		Conditions kube.Conditions
 	}
 }
@@ -210,12 +214,18 @@ func (p pod) serves() bool {
 // DaemonSet may unmount the volumes of others, for which the kubelet ends them last. The
 // owner of a static pod's mirror is the node.
 func (p pod) replaced() bool {
+	kind := p.controller()
+	return kind != "" && kind != "Node" && kind != "DaemonSet" && p.Spec.RestartPolicy == "Always"
+}
+
+// controller returns the kind of the pod's controller, or "" if it has none.
+func (p pod) controller() string {
 	for _, owner := range p.Metadata.OwnerReferences {
 		if owner.Controller {
-			return owner.Kind != "Node" && owner.Kind != "DaemonSet" && p.Spec.RestartPolicy == "Always"
+			return owner.Kind
 		}
 	}
-	return false
+	return ""
 }
 
 func (p pod) path() string {
@@ -227,26 +237,36 @@ func (p pod) path() string {
 func (g *Guard) withdraw(ctx context.Context, change func(pod) kube.Call) (deleted int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Notice)
 	defer cancel()
-	pods, err := kube.List[pod](kube.Reader(ctx, g.API, g.As), kube.PodsOn(g.Node))
+	pods, err := g.pods(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("list the node's pods: %w", err)
+		return 0, err
 	}
 	var errs []error
 	for _, p := range pods {
 		if p.Metadata.Deleting() {
 			deleted++
 		}
-		if !p.serves() {
-			continue
+		if p.serves() {
+			errs = append(errs, g.send(ctx, change(p)))
 		}
-		_, err := g.API.Call(ctx, g.As, change(p))
-		var status *kube.StatusError
-		if errors.As(err, &status) && status.Code == http.StatusNotFound {
-			continue
-		}
-		errs = append(errs, err)
 	}
 	return deleted, errors.Join(errs...)
+}
+
+func (g *Guard) pods(ctx context.Context) ([]pod, error) {
+	pods, err := kube.List[pod](kube.Reader(ctx, g.API, g.As), kube.PodsOn(g.Node))
+	if err != nil {
+		return nil, fmt.Errorf("list the node's pods: %w", err)
+	}
+	return pods, nil
+}
+
+// send changes a pod. It returns no error for one that no longer exists.
+func (g *Guard) send(ctx context.Context, change kube.Call) error {
+	if _, err := g.API.Call(ctx, g.As, change); !kube.IsNotFound(err) {
+		return err
+	}
+	return nil
 }
 
 // withdrawal deletes a pod that is replaced, and reports another one as not ready.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,12 +34,14 @@ type machine struct {
 	locks     int
 	kubelet   bool // delays the shutdown
 	stopping  bool
+	offline   bool // the API does not answer
 	log       []string
 }
 
 // pod is one that serves at first.
 type pod struct {
 	owner, restart string
+	phase          corev1.PodPhase
 	ready, deleted bool
 	refused        bool // it was an endpoint while the kubelet ended it
 }
@@ -122,6 +125,9 @@ func (m *machine) Call(_ context.Context, as kube.Credentials, c kube.Call) ([]b
 	if as.Cert != "kubelet" {
 		return nil, fmt.Errorf("asked as %+v", as)
 	}
+	if m.offline {
+		return nil, syscall.ECONNREFUSED
+	}
 	if c.Path == "/api/v1/pods?fieldSelector=spec.nodeName%3Dw-1&limit=500" {
 		return m.list()
 	}
@@ -166,6 +172,7 @@ func (m *machine) list() ([]byte, error) {
 			item.OwnerReferences = []metav1.OwnerReference{{Kind: p.owner, Controller: new(true)}}
 		}
 		item.Spec.RestartPolicy = corev1.RestartPolicy(p.restart)
+		item.Status.Phase = p.phase
 		status := corev1.ConditionFalse
 		if p.ready {
 			status = corev1.ConditionTrue
@@ -244,6 +251,26 @@ func TestLeaveLate(t *testing.T) {
 		guard(t, m).LeaveLate(t.Context())
 		if web.endpoint() || web.deleted {
 			t.Errorf("after a shutdown: endpoint %v, deleted %v", web.endpoint(), web.deleted)
+		}
+	})
+}
+
+// Once the API answers after a boot, only the failed pods of DaemonSets are deleted. Other failed pods keep their logs.
+func TestFailedDaemonsAreDeletedAfterBoot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &machine{offline: true, pods: map[string]*pod{
+			"web/rejected": {owner: "DaemonSet", phase: corev1.PodFailed},
+			"web/pending":  {owner: "DaemonSet", phase: corev1.PodPending},
+			"web/running":  {owner: "DaemonSet", phase: corev1.PodRunning},
+			"web/job":      {owner: "Job", phase: corev1.PodFailed},
+			"web/alone":    {phase: corev1.PodFailed},
+		}}
+		time.AfterFunc(time.Minute, func() { m.look(func() { m.offline = false }) })
+		guard(t, m).AfterBoot(t.Context())
+		for name, p := range m.pods {
+			if want := name == "web/rejected"; p.deleted != want {
+				t.Errorf("%s: deleted is %v, want %v", name, p.deleted, want)
+			}
 		}
 	})
 }
