@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/muster-project/muster/internal/kube"
-	"github.com/muster-project/muster/internal/poll"
 )
 
 // AfterBoot deletes the node's failed pods of DaemonSets, so that they are replaced at once.
@@ -21,18 +20,7 @@ import (
 // 15 minutes (pkg/controller/daemon, failedPodsBackoff). After a few reboots in a row the node
 // would run that long without its DaemonSets, such as the one that enforces network policies.
 func (g *Guard) AfterBoot(ctx context.Context) {
-	last := ""
-	for {
-		err := g.deleteFailedDaemons(ctx)
-		if err == nil || ctx.Err() != nil {
-			return
-		}
-		if err.Error() != last {
-			last = err.Error()
-			g.Logf("delete the failed pods of DaemonSets: %v; trying again", err)
-		}
-		poll.Sleep(ctx, retry)
-	}
+	g.retry(ctx, "delete the failed pods of DaemonSets", g.deleteFailedDaemons)
 }
 
 func (g *Guard) deleteFailedDaemons(ctx context.Context) error {

@@ -39,9 +39,6 @@ const Notice = 4 * time.Second
 // of templates.ShutdownDelay, too.
 const removal = 3 * time.Second
 
-// retry is the pause before a failed request is repeated.
-const retry = 5 * time.Second
-
 // Guard handles shutdowns of the host.
 type Guard struct {
 	Node string
@@ -70,13 +67,22 @@ type Host interface {
 
 // Run handles shutdowns until ctx ends.
 func (g *Guard) Run(ctx context.Context) {
+	g.retry(ctx, "follow the host's shutdowns", g.follow)
+}
+
+// retry repeats attempt until it succeeds or ctx ends. It logs an error that differs from the one before.
+func (g *Guard) retry(ctx context.Context, what string, attempt func(context.Context) error) {
 	last := ""
 	for ctx.Err() == nil {
-		if err := g.follow(ctx); err != nil && err.Error() != last && ctx.Err() == nil {
-			last = err.Error()
-			g.Logf("follow the host's shutdowns: %v; trying again", err)
+		err := attempt(ctx)
+		if err == nil || ctx.Err() != nil {
+			return
 		}
-		poll.Sleep(ctx, retry)
+		if err.Error() != last {
+			last = err.Error()
+			g.Logf("%s: %v; trying again", what, err)
+		}
+		poll.Sleep(ctx, 5*time.Second)
 	}
 }
 
