@@ -14,6 +14,7 @@ const (
 	Budgets             = "/apis/policy/v1/poddisruptionbudgets"
 	Claims              = "/api/v1/persistentvolumeclaims"
 	ClusterRoleBindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+	ClusterRoles        = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
 	ConfigMaps          = "/api/v1/configmaps"
 	CronJobs            = "/apis/batch/v1/cronjobs"
 	DaemonSets          = "/apis/apps/v1/daemonsets"

@@ -51,6 +51,19 @@ func apiSamples() []sample {
 			silence: silentAPI,
 		},
 		{
+			kind: "permission",
+			make: func(w world) step.Step {
+				w.API.Add(kube.ClusterRoles+"/theirs", "rules: [{nonResourceURLs: [/metrics], verbs: [get]}]\n")
+				return apistep.Permission{As: admin, Role: "theirs", Rule: apistep.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"}}}
+			},
+			corrupt: map[string]func(world){
+				"limited to a name": func(w world) {
+					w.API.Add(kube.ClusterRoles+"/theirs", "rules: [{apiGroups: [''], resources: [pods], resourceNames: [a], verbs: [list]}]\n")
+				},
+			},
+			silence: silentAPI,
+		},
+		{
 			kind: "manifest",
 			make: func(w world) step.Step {
 				w.API.Put("/apis/example.org/v1", `{"resources": [{"name": "nets/status", "kind": "Net", "namespaced": true}, {"name": "nets", "kind": "Net", "namespaced": true}]}`)

@@ -331,7 +331,16 @@ func objects(c phases.Cluster) (step.List, error) {
 		}
 		steps = append(steps, objects...)
 	}
-	return steps, nil
+	return append(steps, contactParameter(c)), nil
+}
+
+// contactParameter lets extension API servers read the kind that addons.ContactPolicy has as its parameter.
+// They load all admission policies, and are not ready until they have listed the parameters of each.
+func contactParameter(c phases.Cluster) step.Step {
+	return apistep.Permission{
+		As: c.AsAdmin(), Role: "system:auth-delegator",
+		Rule: apistep.PolicyRule{APIGroups: []string{"coordination.k8s.io"}, Resources: []string{"leases"}, Verbs: []string{"list", "watch"}},
+	}
 }
 
 // Arguments returns those of the programs of a control plane by their names; of the scheduler, only
