@@ -153,19 +153,33 @@ func repeat(ctx context.Context, h *host.Host, try attempt, period time.Duration
 // connection at once, whatever the program does. It runs only after a failure, as servers log a client that sends nothing.
 func blocked(ctx context.Context, h *host.Host, s units.Service) *diagnose.Finding {
 	for _, p := range s.Ports {
-		if p.Network != "tcp" || p.Wanted != nil {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, dialTime)
-		conn, err := h.Net().Dial(limited, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
-		cancel()
-		if err == nil {
-			_ = conn.Close() // nothing was sent
-		} else if os.IsTimeout(err) && ctx.Err() == nil {
+		if p.Network == "tcp" && p.Wanted == nil && unanswered(ctx, h, p.Number) {
 			return diagnose.About(s.Unit, fault.PortBlocked, fmt.Sprintf("this host drops connections to TCP port %d of %s", p.Number, s.Unit))
 		}
 	}
 	return nil
+}
+
+// unanswered reports whether a connection to a local port is neither accepted nor refused within dialTime. It waits in
+// several pauses: on an overloaded host, one timeout can expire before this process has had the CPU time to connect.
+func unanswered(ctx context.Context, h *host.Host, port int) bool {
+	var dialing sync.WaitGroup
+	defer dialing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	dialing.Go(func() {
+		defer cancel()
+		if conn, err := h.Net().Dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			_ = conn.Close() // nothing was sent
+		}
+	})
+	const pauses = 5
+	for range pauses {
+		if !poll.Sleep(ctx, dialTime/pauses) {
+			return false
+		}
+	}
+	return true
 }
 
 // frozen finds a service whose processes the kernel does not run.

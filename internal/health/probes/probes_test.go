@@ -5,10 +5,13 @@ package probes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
+	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -102,4 +105,29 @@ func TestASlowLogLeavesTimeToFindABlockedPort(t *testing.T) {
 			t.Errorf("found %+v", f)
 		}
 	})
+}
+
+// stalling is a network before whose connections this process gets no CPU time for longer than dialTime.
+type stalling struct{ host.Network }
+
+func (s stalling) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	stop := fmt.Sprintf("kill -STOP $PPID; sleep %f; kill -CONT $PPID", dialTime.Seconds()*1.1)
+	if err := exec.Command("sh", "-c", stop).Run(); err != nil {
+		return nil, err
+	}
+	return s.Network.Dial(ctx, network, address)
+}
+
+func TestAStalledHostHasNoBlockedPort(t *testing.T) {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	h := &host.Host{}
+	h.Network = stalling{h.Net()}
+	port := units.Port{Network: "tcp", Number: int(netip.MustParseAddrPort(listener.Addr().String()).Port())}
+	if f := blocked(t.Context(), h, units.Service{Unit: "a.service", Ports: []units.Port{port}}); f != nil {
+		t.Errorf("found %+v", f)
+	}
 }
