@@ -237,13 +237,7 @@ func (f *fleet) started(host string, u step.Unit) {
 		return f.worlds[name].Units.StartedOn[templates.ControllerManagerService] == ""
 	})
 	leader := f.worlds[control[f.rand.IntN(len(control))]]
-	flag := func(name string) string {
-		_, after, _ := strings.Cut(leader.Units.StartedOn[templates.ControllerManagerService], "--cluster-signing-kubelet-serving-"+name+"-file=")
-		return leader.Read(strings.FieldsFunc(after, func(r rune) bool { return strings.ContainsRune(" \n\"'\\", r) })[0])
-	}
-	if n := strings.Count(flag("cert"), "BEGIN"); n != 1 {
-		f.t.Errorf("a controller manager has a file with %d certificates, which it refuses", n)
-	}
+	flag := func(name string) string { return signingFile(leader, "kubelet-serving-"+name) }
 	r := pki.Request{Name: "serving", CA: pki.KubeletServing, CommonName: "system:node:" + host, Usages: []pki.Usage{pki.ServerAuth}, Validity: time.Hour}
 	key, err := pki.NewKey()
 	if err != nil {
@@ -258,9 +252,32 @@ func (f *fleet) started(host string, u step.Unit) {
 	w.Write(step.KubeletServingCert, 0o600, string(cert)+string(text))
 }
 
+// signingFile returns the content of a file that the running controller manager signs with, or "" if it is missing.
+func signingFile(w *steptest.World, name string) string {
+	_, after, _ := strings.Cut(w.Units.StartedOn[templates.ControllerManagerService], "--cluster-signing-"+name+"-file=")
+	data, _ := os.ReadFile(w.Host.Path(strings.FieldsFunc(after, func(r rune) bool { return strings.ContainsRune(" \n\"'\\", r) })[0]))
+	return string(data)
+}
+
+// checkSigners tests that each controller manager can become the leader. It reads its CAs only then.
+func (f *fleet) checkSigners(task plan.Task, s step.Step) {
+	f.t.Helper()
+	for name, w := range f.worlds {
+		if w.Units.StartedOn[templates.ControllerManagerService] == "" {
+			continue
+		}
+		for _, signer := range []string{"kubelet-client", "kubelet-serving"} {
+			if n := strings.Count(signingFile(w, signer+"-cert"), "BEGIN"); n != 1 {
+				f.t.Fatalf("after %s, %s: the controller manager on %s has %d certificates for %s, which it refuses", task.ID(), s, name, n, signer)
+			}
+		}
+	}
+}
+
 // check has every service verify the certificates of all hosts.
 func (f *fleet) check(task plan.Task, s step.Step) {
 	f.t.Helper()
+	f.checkSigners(task, s)
 	trust := map[pki.CA]map[string][3]string{} // a service for each list of CAs
 	for at, trusted := range f.loaded {
 		isServer := at[1] == templates.APIServerService
@@ -318,11 +335,25 @@ func (f *fleet) rotate(g cluster.RotateCA, until string) bool {
 				return false
 			}
 		}
+		if stage.Name == "trust" {
+			f.podsTrustBoth()
+		}
 		if stage.Name == until {
 			break
 		}
 	}
 	return true
+}
+
+// podsTrustBoth tests that each controller manager has read both CAs, which it publishes to pods.
+func (f *fleet) podsTrustBoth() {
+	f.t.Helper()
+	file := phases.PKI(pki.Kubernetes.CertFile())
+	for _, name := range f.Inventory.ControlPlanes() {
+		if f.loaded[[3]string{name, templates.ControllerManagerService, file}] != f.worlds[name].Read(file) {
+			f.t.Errorf("the controller manager on %s has not read both CAs", name)
+		}
+	}
 }
 
 // cas is trustedCAs after a rotation has ended, which leaves no files.

@@ -25,6 +25,7 @@ type RotationStep string
 
 // The steps on the way to another generation of CAs, in their order.
 const (
+	CreateBoth  RotationStep = "create"  // control planes have a file for each CA, and controller managers sign with these
 	TrustBoth   RotationStep = "trust"   // all hosts have both CAs
 	SignNew     RotationStep = "sign"    // control planes sign with the wanted one
 	Reissue     RotationStep = "reissue" // it signs all certificates but those in the next step
@@ -65,7 +66,7 @@ type Stage struct {
 // Stages returns the stages of the way to a generation, in their order.
 func Stages(to pki.Generation) []Stage {
 	return []Stage{
-		{"trust", []RotationStep{TrustBoth}, "all hosts have both CAs"},
+		{"trust", []RotationStep{CreateBoth, TrustBoth}, "all hosts have both CAs"},
 		{"reissue", []RotationStep{SignNew, Reissue}, fmt.Sprintf("the %s CA has signed the certificates of all hosts", to)},
 		{"switch", []RotationStep{PresentNew}, fmt.Sprintf("API servers present certificates of the %s CA", to)},
 		{"drop", []RotationStep{DropFormer, DeleteFiles}, fmt.Sprintf("no host trusts the %s CA, and its key is deleted", to.Other())},
@@ -140,7 +141,7 @@ func (g RotateCA) plan(c *Cluster, s State) (plan.Plan, error) {
 	if err := s.Running(c.Inventory); err != nil {
 		return p, err
 	}
-	if g.Step == TrustBoth {
+	if g.Step == CreateBoth || g.Step == TrustBoth {
 		s = s.withoutLeftovers()
 	}
 	if err := errors.Join(g.reached(c, s), g.created(s), g.expired(s)); err != nil {
@@ -165,6 +166,10 @@ func (g RotateCA) rotation(s State) phases.Rotation {
 	r := phases.Rotation{CAs: pki.CAs(), Trust: pki.Generations(), Algorithm: g.Algorithm}
 	if g.ServiceAccounts || slices.Contains(phases.CurrentRotation(s.Facts).CAs, pki.ServiceAccounts) {
 		r.CAs = pki.Shared()
+	}
+	if g.Step == CreateBoth {
+		r.Trust = nil
+		return r
 	}
 	if g.Step == TrustBoth {
 		return r

@@ -15,8 +15,9 @@ import (
 // Rotation is what a plan makes of CAs while the cluster has two of each. Without CAs there
 // is no rotation.
 type Rotation struct {
-	CAs   []pki.CA         // that are replaced, of pki.Shared
-	Trust []pki.Generation // both, or the only one that is left
+	CAs []pki.CA // that are replaced, of pki.Shared
+	// Trust has both generations, or the only one that is left. If it is empty, control planes keep what they trust.
+	Trust []pki.Generation
 	// Sign is the generation that signs, by CA. Where it is missing, control planes keep
 	// theirs.
 	Sign map[pki.CA]pki.Generation
@@ -30,6 +31,9 @@ type Rotation struct {
 
 // Replaces reports whether a CA is replaced.
 func (r Rotation) Replaces(ca pki.CA) bool { return slices.Contains(r.CAs, ca) }
+
+// OnlyCreates reports whether control planes get the files of both generations, and keep what they trust.
+func (r Rotation) OnlyCreates() bool { return len(r.CAs) > 0 && len(r.Trust) == 0 }
 
 // CurrentRotation returns the rotation that control planes are in, without a change. If some
 // of them trust one generation only, and all sign with it, the others follow. While none trusts
@@ -101,9 +105,10 @@ func (c Cluster) ReadsCAsAgain() bool {
 
 // SigningCA returns the CA whose files a controller manager signs with: it refuses a
 // certificate file with more than one
-// (k8s.io/kubernetes/pkg/controller/certificates/signer/ca_provider.go).
+// (k8s.io/kubernetes/pkg/controller/certificates/signer/ca_provider.go). It reads the file when it becomes the leader,
+// so all controller managers have to use these files before the first control plane trusts both generations.
 func (c Cluster) SigningCA(host string, ca pki.CA) pki.CA {
-	if !c.CARotation.Replaces(ca) || len(c.CARotation.Trust) < 2 {
+	if !c.CARotation.Replaces(ca) || len(c.CARotation.Trust) == 1 {
 		return ca
 	}
 	return ca.Of(c.Signs(host, ca))

@@ -28,11 +28,16 @@ func replaced(c phases.Cluster, h inventory.Host) step.List {
 	for _, ca := range c.CARotation.CAs {
 		steps = append(steps, generations(c, h, ca)...)
 	}
+	if c.CARotation.OnlyCreates() {
+		return steps
+	}
 	for _, ca := range c.CARotation.CAs {
 		current := certstep.CurrentCA{
 			CA: ca, Trust: c.CARotation.Trust, Sign: c.Signs(h.Name, ca), Owner: ownerOf(ca), Restart: readers(ca),
 		}
 		switch {
+		case ca == pki.Kubernetes:
+			current.RestartToTrust = []string{templates.ControllerManagerService} // which publishes the CAs to pods
 		case ca != pki.KubeletServing:
 		case !c.ReadsCAsAgain():
 			current.RestartToTrust = []string{templates.APIServerService}

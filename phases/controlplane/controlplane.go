@@ -130,7 +130,7 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	tasks = slices.Concat([]plan.Task{install, secrets}, tasks, []plan.Task{task("controllers", plan.Controllers, controllers, append(elect, api.ID())...)})
+	tasks = slices.Concat([]plan.Task{install, secrets}, tasks, []plan.Task{task("controllers", plan.Controllers, controllers, slices.Concat(elect, generations(c), []plan.ID{api.ID()})...)})
 	if h.Name == c.ControlPlane().Name {
 		objects, err := objects(c)
 		if err != nil {
@@ -142,6 +142,19 @@ func (p Phase) host(c phases.Cluster, h inventory.Host) ([]plan.Task, error) {
 		task("scheduler", plan.Controllers, scheduler, append(elect, api.ID(), Ready(c))...),
 		task("approver", plan.Controllers, approver, api.ID(), Ready(c)),
 	), nil
+}
+
+// generations returns the tasks that create the files of a rotation of CAs. No controller manager may use these files until
+// all control planes have them, because the next run would delete an incomplete set.
+func generations(c phases.Cluster) []plan.ID {
+	if !c.CARotation.OnlyCreates() {
+		return nil
+	}
+	var tasks []plan.ID
+	for _, h := range c.ControlPlanes() {
+		tasks = append(tasks, cert.Task(h.Name))
+	}
+	return tasks
 }
 
 // first returns the task of the first API server of a new cluster, for which the others
