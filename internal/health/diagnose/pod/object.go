@@ -33,6 +33,10 @@ const pausePod = `{"apiVersion": "v1", "kind": "Pod",
 // warningTime is how long a pod may take to start if the kubelet has reported a failure. It repeats a sandbox after 10 to 15 s.
 const warningTime = 20 * time.Second
 
+// harmlessMountFailures is how often a mount may fail on a node that works. An API server refuses a pod's token until it has
+// learned of the pod, and the kubelet tries again after 0.5, 1 and 2 seconds (k8s.io/kubernetes/pkg/util/goroutinemap/exponentialbackoff).
+const harmlessMountFailures = 3
+
 // outputTime is how long the output of a container that runs may take to reach its log.
 const outputTime = 10 * time.Second
 
@@ -145,10 +149,15 @@ func (o *Object) await(ctx context.Context, image string) (report diagnose.Pod) 
 	return report
 }
 
-// lastWarning returns the message of the pod's last Warning Event, or "".
+// lastWarning returns the message of the pod's last Warning Event that may explain a failure, or "".
 func (o *Object) lastWarning(ctx context.Context) string {
 	path := kube.Where(kube.In(kube.Events, kube.System), "type=Warning,involvedObject.name="+o.name)
-	events, _ := kube.List[struct{ Message string }](kube.Reader(ctx, o.host.API, o.as), path) // they only add a reason
+	type event struct {
+		Reason, Message string
+		Count           int
+	}
+	events, _ := kube.List[event](kube.Reader(ctx, o.host.API, o.as), path) // they only add a reason
+	events = slices.DeleteFunc(events, func(e event) bool { return e.Reason == "FailedMount" && e.Count <= harmlessMountFailures })
 	if len(events) == 0 {
 		return ""
 	}

@@ -65,13 +65,16 @@ func TestObject(t *testing.T) {
 	}
 }
 
-// slowAPI has a pod that starts late, and no warnings.
-type slowAPI struct{ runsFrom time.Time }
+// slowAPI has a pod that starts late, and its warnings.
+type slowAPI struct {
+	runsFrom time.Time
+	warnings string
+}
 
 func (a slowAPI) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]byte, error) {
 	switch {
 	case strings.Contains(c.Path, "/events"):
-		return []byte("{}"), nil
+		return fmt.Appendf(nil, `{"items": [%s]}`, a.warnings), nil
 	case time.Now().Before(a.runsFrom):
 		return podAPI{status: `{"phase": "Pending"}`}.Call(ctx, as, c)
 	}
@@ -81,10 +84,22 @@ func (a slowAPI) Call(ctx context.Context, as kube.Credentials, c kube.Call) ([]
 func TestStartTimeout(t *testing.T) {
 	for timeout, starts := range map[time.Duration]bool{0: false, 3 * time.Minute: true} {
 		synctest.Test(t, func(t *testing.T) {
-			object := pod.NewObject(&host.Host{API: slowAPI{time.Now().Add(2 * time.Minute)}}, kube.Credentials{})
+			object := pod.NewObject(&host.Host{API: slowAPI{runsFrom: time.Now().Add(2 * time.Minute)}}, kube.Credentials{})
 			object.StartTimeout = timeout
 			if p, err := object.Create(t.Context(), "w-1", "pause"); err != nil || (p.Finding == nil) != starts {
 				t.Errorf("with %s: got %+v, %v", timeout, p.Finding, err)
+			}
+		})
+	}
+}
+
+func TestOnlyRepeatedFailuresOfAMountEndTheWait(t *testing.T) {
+	for count, starts := range map[int]bool{1: true, 6: false} {
+		synctest.Test(t, func(t *testing.T) {
+			api := slowAPI{time.Now().Add(40 * time.Second), fmt.Sprintf(`{"reason": "FailedMount", "message": "no token", "count": %d}`, count)}
+			p, err := pod.NewObject(&host.Host{API: api}, kube.Credentials{}).Create(t.Context(), "w-1", "pause")
+			if err != nil || (p.Finding == nil) != starts {
+				t.Errorf("after %d failures: got %+v, %v", count, p.Finding, err)
 			}
 		})
 	}
