@@ -94,7 +94,9 @@ func (c *Cluster) RotateCA(ctx context.Context, o RotateOptions) (r Rotation, er
 	stages, left := c.chooseStages(s, g.To, o)
 	r = Rotation{Schema: "muster/rotation/v1", Stages: []StageResult{}, Left: left, LeftOut: []string{}}
 	if c.Options.DryRun && len(stages) > 0 {
-		g.Step = stages[0].Steps[0]
+		if g.Step = stages[0].Steps[0]; g.Step == CreateBoth {
+			g.Step = TrustBoth // whose plan has the changes of both
+		}
 		r.Preview, err = c.previewRotation(ctx, s, g)
 		return r, err
 	}
