@@ -35,10 +35,8 @@ type PolicyRule struct {
 
 // clusterRole is the part of a ClusterRole that is read, and sent back as a merge patch.
 type clusterRole struct {
-	Metadata struct {
-		ResourceVersion string `json:"resourceVersion"`
-	} `json:"metadata"`
-	Rules []PolicyRule `json:"rules"`
+	Metadata kube.PatchMeta `json:"metadata"`
+	Rules    []PolicyRule   `json:"rules"`
 }
 
 var _ = step.Declare[Permission]("permission", step.Stays)
